@@ -347,7 +347,7 @@ impl<'a> OperationRunner<'a> {
         let unwritten = Value::Text(UNWRITTEN.into());
         shared.targets.written().note(None, &unwritten);
         let (answer, exchange) = self.ask(place, f, UNWRITTEN, &Value::Nil);
-        let sent = shared.traffic.so_far(&shared.search_scope()).unwrap_or_default();
+        let sent = shared.sent_so_far().unwrap_or_default();
         self.asks_others = !sent.of(&unwritten).is_empty();
         self.note(place, f, &exchange, meaning(f, &answer));
         if let Some(obstacle) = self.ended(&exchange) {

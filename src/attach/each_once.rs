@@ -97,7 +97,7 @@ pub(super) fn perform(
 
 /// In a cluster that already runs, the keys that a generator draws by itself must be those of this attempt too.
 fn defaults(workload: &Workload, system: &Running) -> Settings {
-    match workload.runs_already() {
+    match !workload.offer().has(checks::Capability::OwnCluster) {
         true => Settings { common: system.plan.common(), ..Settings::default() },
         false => Settings::default(),
     }

@@ -47,6 +47,7 @@ use crate::run::{at, setup};
 use loads::Replica;
 use workload::Workload;
 
+use checks::Capability;
 use limit::Limit;
 pub use limit::Progress;
 pub use outcome::{Obstacle, Row, TryOutcome};
@@ -75,7 +76,8 @@ fn attempt_once(
     (within, progress): (Duration, &Progress),
     may_add_links: bool,
 ) -> Result<TryOutcome, String> {
-    let doing = if workload.runs_already() { "awaited" } else { "started" };
+    let offer = workload.offer();
+    let doing = if offer.has(Capability::Processes) { "started" } else { "awaited" };
     progress.tell(format!("the nodes are {doing}"));
     let folder = Folder::create(&options.results, &workload.name, workload.seed, &[], SystemTime::now());
     let folder = folder.map_err(|error| error.to_string())?;
@@ -83,20 +85,23 @@ fn attempt_once(
         SetupError::Folder(error) => error.to_string(),
         SetupError::System(failure) => failure.what,
     })?;
-    let nodes = workload.cluster.nodes.clone();
+    // Spares are not started, so they are not asked.
+    let (whole, mut members) = (workload, workload.clone());
+    members.cluster.nodes.retain(|node| !whole.roster.members.spare.contains(node));
+    let (workload, nodes) = (&members, members.cluster.nodes.clone());
     let mut system = Running {
         system,
         nodes,
-        logged: RefCell::default(),
+
         guessed: RefCell::default(),
         speaks_http: Cell::default(),
         speaks_http2: Cell::default(),
         limit: Limit::new(within, options.interrupt.clone(), progress.clone()),
     };
     let mut attempt = TryOutcome::default();
-    let started = match workload.runs_already() {
-        true => at::join(&system).map_err(|failure| Obstacle::new(failure.what)),
-        false => start::all(workload, &system, options),
+    let started = match offer.has(Capability::Processes) {
+        false => at::join(&system).map(drop).map_err(|failure| Obstacle::new(failure.what)),
+        true => start::all(workload, &system, options),
     };
     system.begin();
     // Starts recording the traffic between nodes.
@@ -110,7 +115,7 @@ fn attempt_once(
             attempt.obstacle = program::perform(workload, &system, options, &mut attempt).err();
         }
         // The searches for another protocol send guessed requests, which could change what the cluster holds.
-        (Ok(()), None) if workload.runs_already() => {
+        (Ok(()), None) if !offer.has(Capability::OwnCluster) => {
             attempt.obstacle = each_once::perform(workload, &system, &mut attempt).err();
         }
         (Ok(()), None) => match workload.load.kind.replica {
@@ -126,11 +131,11 @@ fn attempt_once(
     let undeclared = Undeclared::find(&system.shared);
     if let Some(sentence) = undeclared.sentence().filter(|_| may_add_links && attempt.obstacle.is_some()) {
         end(system.system)?;
-        let mut again = attempt_once(&undeclared.declared_in(workload), options, (within, progress), false)?;
+        let mut again = attempt_once(&undeclared.declared_in(whole), options, (within, progress), false)?;
         again.notes.push(format!("{sentence}; it got links."));
         return Ok(again);
     }
-    let has_links = system.shared.routing.is_none() && !workload.runs_already();
+    let has_links = system.shared.routing.is_none() && offer.has(Capability::Processes);
     if let Some(obstacle) = attempt.obstacle.as_mut().filter(|_| has_links) {
         let is_open = obstacle.sets.is_empty() && workload.load.kind.replica != Replica::Deliveries;
         if let Some(unlinked) = is_open.then(|| start::unlinked(workload, &system)).flatten() {
@@ -156,8 +161,10 @@ fn end(system: System) -> Result<(), String> {
     let programs = shared.programs.as_ref().map_or(Ok(()), |programs| programs.shut_down());
     let gone = shared.cluster.shutdown();
     drop(messages.end());
+    let lost = shared.backend.lost();
+    shared.backend.end(&shared.recorder, &mut Default::default());
     runtime.shutdown_timeout(Duration::from_millis(200));
-    gone.map_err(|error| error.to_string()).and(programs)
+    gone.map_err(|error| error.to_string()).and(programs).and(lost.map_or(Ok(()), Err))
 }
 
 #[cfg(test)]

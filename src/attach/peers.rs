@@ -9,7 +9,7 @@ const MAX_QUOTED: usize = 3;
 /// The first distinct peer messages that contain `value`, if any.
 pub(super) fn describe_all(system: &Running, value: &Value) -> Option<String> {
     let shared = &system.shared;
-    let sent = shared.traffic.so_far(&shared.search_scope()).unwrap_or_default();
+    let sent = shared.sent_so_far().unwrap_or_default();
     let mut quoted: Vec<String> = Vec::new();
     for sent in sent.of(value) {
         let text = format!("{} sent {}: `{}`", sent.from, sent.to, sent.message);
@@ -23,7 +23,9 @@ pub(super) fn describe_all(system: &Running, value: &Value) -> Option<String> {
 /// A sentence about the messages with `value` that `from` sent to `to`.
 pub(super) fn describe_traffic(system: &Running, value: &Value, from: &str, to: &str) -> String {
     let shared = &system.shared;
-    let sent = shared.traffic.so_far(&shared.search_scope()).unwrap_or_default();
+    let Some(sent) = shared.sent_so_far() else {
+        return format!("What {from} sends {to} is seen only if they run on this machine");
+    };
     let messages = || sent.of(value).iter().filter(|sent| &*sent.from == from);
     if let Some(sent) = messages().rfind(|sent| &*sent.to == to) {
         return match &sent.answer {

@@ -17,8 +17,6 @@ use histories::history::{Outcome, Value};
 pub(super) struct Running {
     pub(super) system: System,
     pub(super) nodes: Vec<String>,
-    /// The errors that nodes have logged, in order, by node.
-    pub(super) logged: RefCell<Vec<(String, LoggedError)>>,
     /// Periods of probing with guessed requests; errors logged in them are ignored.
     pub(super) guessed: RefCell<Vec<Range<Duration>>>,
     /// Whether any request was answered over HTTP.
@@ -42,7 +40,7 @@ impl Running {
                 .iter()
                 .any(|time| (time.start.as_secs_f64()..time.end.as_secs_f64()).contains(&error.at_s))
         };
-        let logged = self.logged.borrow();
+        let logged = self.events.logged.borrow();
         let own = logged.iter().filter(|(_, error)| !is_provoked(error));
         own.map(|(node, error)| (node.clone(), with_place(error))).collect()
     }

@@ -7,12 +7,12 @@ use std::time::{Duration, Instant};
 
 use super::running::{AttemptTimeout, with_place};
 use super::{Obstacle, Running, files, usage};
+use crate::run::events::Ended;
 use crate::run::options::Options;
-use crate::run::order::{RestartPolicy, StartOrder};
 use crate::run::steps;
+use crate::run::supervisor::{Failed, Supervisor};
 use crate::run::system::SetupError;
 use crate::run::time_limit::{Idleness, MAX_EXTENSION};
-use cluster::NodeEvent;
 use workload::Workload;
 
 /// How often a starting node is checked.
@@ -92,52 +92,30 @@ fn other_ids(line: &str, nodes: &[String]) -> Option<Vec<String>> {
 /// Starts every node, waits until each listens or has printed that it is ready, and performs the steps of the setup.
 fn bring_up(workload: &Workload, system: &Running, options: &Options) -> Result<(), Obstacle> {
     let (nodes, shared) = (&workload.cluster.nodes, &system.shared);
-    let mut order = StartOrder::new(shared);
+    let mut supervisor = Supervisor::new(system);
     // Nobody asks whether nodes are ready, as their protocol is not known yet.
-    order.goes_by_ports = true;
+    supervisor.goes_by_ports = true;
     let mut until_next = system.allow(workload.cluster.ready_within);
-    // Nodes that have exited and may be started again.
-    let exited: RefCell<Vec<(String, Obstacle)>> = RefCell::default();
+    let at_once = |failed| of_failure(system, failed, "at once");
     // Earlier exits of restarted nodes.
     let restarted: RefCell<BTreeMap<String, Obstacle>> = RefCell::default();
-    let check_exits = |order: &mut StartOrder<'_>| {
-        let mut exited = exited.borrow_mut();
-        exited.extend(std::iter::from_fn(|| next_end(system, "at once")));
-        let mut is_hopeless = false;
-        for (node, obstacle) in std::mem::take(&mut *exited) {
-            match order.again(&node, &obstacle.log) {
-                RestartPolicy::Now(_) => {
-                    order.start(&node).map_err(Obstacle::new)?;
-                    restarted.borrow_mut().insert(node, obstacle);
-                }
-                again => {
-                    is_hopeless |= again == RestartPolicy::Never;
-                    exited.push((node, obstacle));
-                }
-            }
-        }
-        // The first exit probably caused the others.
-        if is_hopeless && !exited.is_empty() {
-            return Err(exited.swap_remove(0).1);
-        }
-        Ok(())
+    // Returns whether a node was started for the first time.
+    let advance = |supervisor: &mut Supervisor<'_>| {
+        let started = supervisor.advance().map_err(at_once)?;
+        let ends = started.iter().filter_map(|started| started.after.clone());
+        restarted.borrow_mut().extend(ends.map(|(end, _)| (end.node.clone(), at_once(Failed::Exit(end)))));
+        Ok(started.iter().any(|started| started.after.is_none()))
     };
-    while !order.is_complete() && !options.interrupt.asked() {
-        match order.next_due() {
-            Some(place) => {
-                order.start(&shared.plan.ids[place]).map_err(Obstacle::new)?;
-                until_next = system.allow(workload.cluster.ready_within);
-            }
-            None if until_next.is_over() => {
-                let mut started =
-                    shared.plan.ids.iter().enumerate().filter(|(_, id)| shared.cluster.is_started(id));
-                let (place, node) =
-                    started.find(|(_, id)| !shared.is_listening(id)).unwrap_or((0, &nodes[0]));
-                return Err(silent(workload, system, (place, node), workload.cluster.ready_within));
-            }
-            None => std::thread::sleep(POLL_INTERVAL),
+    while !supervisor.is_complete() && !options.interrupt.asked() {
+        if advance(&mut supervisor)? {
+            until_next = system.allow(workload.cluster.ready_within);
+        } else if until_next.is_over() {
+            let mut started =
+                shared.plan.ids.iter().enumerate().filter(|(_, id)| shared.cluster.is_started(id));
+            let (place, node) = started.find(|(_, id)| !shared.is_listening(id)).unwrap_or((0, &nodes[0]));
+            return Err(silent(workload, system, (place, node), workload.cluster.ready_within));
         }
-        check_exits(&mut order)?;
+        std::thread::sleep(POLL_INTERVAL);
     }
     let (began, time_limit) = (Instant::now(), system.allow(workload.cluster.ready_within));
     for (place, node) in nodes.iter().enumerate() {
@@ -149,12 +127,11 @@ fn bring_up(workload: &Workload, system: &Running, options: &Options) -> Result<
         let declared: Vec<u16> = others.filter(|_| !has_console).collect();
         let mut settling = None;
         while !is_up(system, place, node) {
-            check_exits(&mut order)?;
+            advance(&mut supervisor)?;
             let has_opened =
                 |node: &String| open_ports(system, node).iter().any(|port| !declared.contains(port));
-            let end =
-                || exited.borrow().iter().find(|(own, _)| own == node).map(|(_, obstacle)| obstacle.clone());
-            let is_settling = match end() {
+            let end = supervisor.exited.iter().find(|end| end.node == *node).cloned();
+            let is_settling = match end {
                 // It may be restarted, but only if the others listen on their ports.
                 Some(_) => nodes.iter().filter(|other| *other != node).all(has_opened),
                 None => !is_library && has_opened(node),
@@ -174,7 +151,9 @@ fn bring_up(workload: &Workload, system: &Running, options: &Options) -> Result<
                 break;
             }
             let ended_before = || restarted.borrow().get(node).filter(|_| !has_opened(node)).cloned();
-            if given_up && let Some(obstacle) = end().or_else(ended_before) {
+            if given_up
+                && let Some(obstacle) = end.map(|end| at_once(Failed::Exit(end))).or_else(ended_before)
+            {
                 return Err(obstacle);
             }
             if given_up && has_console {
@@ -196,7 +175,8 @@ fn bring_up(workload: &Workload, system: &Running, options: &Options) -> Result<
         // Opens the links to it at once. Fails only if there is no such node.
         let _ = shared.network.node_answered(node);
     }
-    check_exits(&mut order)?;
+    advance(&mut supervisor)?;
+    shared.backend.obstacle().map_or(Ok(()), |why| Err(Obstacle::new(why)))?;
     steps::carry_out(options, system).map_err(|error| match error {
         SetupError::Folder(error) => Obstacle::new(error.to_string()),
         SetupError::System(failure) => Obstacle { log: failure.log, ..Obstacle::new(failure.what) },
@@ -212,43 +192,28 @@ fn is_up(system: &Running, place: usize, node: &str) -> bool {
 
 /// Reports a node that has exited, with its last error. `when` completes "A ended …".
 pub(super) fn ended(system: &Running, when: &str) -> Option<Obstacle> {
-    next_end(system, when).map(|(_, obstacle)| obstacle)
+    let end = system.events.next_end(Duration::ZERO).transpose()?;
+    Some(of_failure(system, end.map_or_else(|why| Failed::Harness(why.to_owned()), Failed::Exit), when))
 }
 
-/// Like [`ended`], with the node's id.
-fn next_end(system: &Running, when: &str) -> Option<(String, Obstacle)> {
-    let mut errors = system.logged.borrow_mut();
-    let events = std::iter::from_fn(|| system.events.try_recv().ok());
-    for event in events {
-        match event {
-            NodeEvent::Logged { node, error } => {
-                errors.push((node, error));
-            }
-            NodeEvent::Exited { node, status, log_tail, .. } => {
-                let log_tail = system.readable(&log_tail);
-                let how = match (status.signal, status.code) {
-                    (Some(signal), _) => format!("by signal {signal}"),
-                    (None, code) => format!("with exit code {}", code.unwrap_or_default()),
-                };
-                let logged = errors.iter().rposition(|(own, _)| *own == node);
-                let logged = logged.map(|last| with_place(&errors.remove(last).1));
-                let error = logged.or_else(|| likely_reason(&log_tail));
-                let error = error.map_or_else(|| ", without output".to_owned(), |error| format!(": {error}"));
-                let mut obstacle = Obstacle::of(&node, format!("{node} ended {when}, {how}{error}"));
-                if status.code == Some(0) {
-                    obstacle = obstacle.help("a node has to stay in the foreground until it is killed");
-                }
-                obstacle.log = log_tail;
-                return Some((node, obstacle));
-            }
-            NodeEvent::WardenLost { .. } => {
-                let lost = Obstacle::new("the process that supervises the nodes was killed");
-                return Some((String::new(), lost));
-            }
-            NodeEvent::BypassesLink { .. } => {}
-        }
+fn of_failure(system: &Running, failed: Failed, when: &str) -> Obstacle {
+    let Ended { node, exit, .. } = match failed {
+        Failed::Exit(end) => end,
+        Failed::Harness(why) => return Obstacle::new(why),
+    };
+    let (log, mut errors) = (system.readable(&exit.log), system.events.logged.borrow_mut());
+    let how = match (exit.signal, exit.code) {
+        (Some(signal), _) => format!("by signal {signal}"),
+        (None, code) => format!("with exit code {}", code.unwrap_or_default()),
+    };
+    let logged = errors.iter().rposition(|(own, _)| *own == node);
+    let error = logged.map(|last| with_place(&errors.remove(last).1)).or_else(|| likely_reason(&log));
+    let error = error.map_or_else(|| ", without output".to_owned(), |error| format!(": {error}"));
+    let obstacle = Obstacle { log, ..Obstacle::of(&node, format!("{node} ended {when}, {how}{error}")) };
+    match exit.code {
+        Some(0) => obstacle.help("a node has to stay in the foreground until it is killed"),
+        _ => obstacle,
     }
-    None
 }
 
 /// The last line that contains an error, otherwise the last line.

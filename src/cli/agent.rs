@@ -5,8 +5,8 @@ use std::process::ExitCode;
 use cluster::remote::agent;
 
 /// Serves the harness on stdin and stdout.
-pub(super) fn main() -> ExitCode {
-    let Err(error) = agent::serve() else {
+pub(super) fn main(is_home: bool) -> ExitCode {
+    let Err(error) = agent::serve(is_home) else {
         // At once: its other threads may be blocked on a connection that is cut.
         std::process::exit(0)
     };

@@ -7,6 +7,7 @@ use std::time::{Duration, Instant};
 use clap::Args;
 
 use super::grade::partition;
+use super::isolation::{IsolationArgs, fail};
 use super::overrides::{OverrideArgs, flags, show_assumed, show_errors};
 use super::run::{command, print};
 use super::shrink::{rerun, time};
@@ -17,12 +18,15 @@ use crate::runner::progress::Board;
 use crate::search::crash::{Options, Subject, WholeRuns, search, whole_runs};
 use crate::search::hunt::{self, Source};
 use crate::search::trial::Trials;
+use checks::Capability;
 use config::units::show_duration;
-use network::machine;
 use reports::progress::ProgressMode;
 use reports::results::json_text;
 use reports::style::clean;
-use workload::{Overrides, Workload};
+use workload::{Command, Overrides, Workload};
+
+pub(super) static CRASH: Command =
+    Command { name: "crash", needs: &[Capability::Tracer, Capability::Folders] };
 
 /// Try every crash point of a storage engine, with the states that a power loss can leave there
 #[derive(Args, Clone, Debug)]
@@ -53,6 +57,8 @@ pub struct CrashArgs {
     jobs: Option<u16>,
     #[command(flatten)]
     overrides: OverrideArgs,
+    #[command(flatten)]
+    isolation: IsolationArgs,
     /// Print the summary as JSON
     #[arg(long)]
     json: bool,
@@ -64,7 +70,7 @@ pub struct CrashArgs {
 /// Runs `harness crash`. The exit codes are those of `harness run`.
 pub fn main(args: &CrashArgs) -> ExitCode {
     let overrides =
-        Overrides { ignores_faults: true, started_by: Some("crash"), ..args.overrides.overrides() };
+        Overrides { ignores_faults: true, started_by: Some(&CRASH), ..args.overrides.overrides() };
     let workload = match Workload::load(&names::workload(&args.file), &overrides) {
         Ok(workload) => workload,
         Err(errors) => {
@@ -73,15 +79,14 @@ pub fn main(args: &CrashArgs) -> ExitCode {
         }
     };
     show_assumed(&workload);
-    ExitCode::from(perform(args, &workload).unwrap_or_else(|(code, why)| {
-        eprintln!("error: {why}");
-        code
-    }))
+    ExitCode::from(perform(args, &workload).unwrap_or_else(fail))
 }
 
 fn perform(args: &CrashArgs, workload: &Workload) -> Result<u8, (u8, String)> {
     super::hunt::refuse_matrix(workload).and(Subject::check(workload)).map_err(|why| (EXIT_USAGE, why))?;
-    let (nodes, is_recordable) = (&workload.roster.nodes, Subject::is_recordable(workload));
+    // An isolated node is another user, to whom rebuilt files would not belong.
+    let (nodes, is_recordable) =
+        (&workload.roster.nodes, Subject::is_recordable(workload) && !args.isolation.is_asked());
     if let Some(target) = args.target.as_ref().filter(|target| !nodes.contains(target)) {
         return Err((
             EXIT_USAGE,
@@ -95,19 +100,18 @@ fn perform(args: &CrashArgs, workload: &Workload) -> Result<u8, (u8, String)> {
                 .to_owned(),
         ));
     }
-    // Must happen before a second thread is started.
-    if !workload.cluster.host_network {
-        let _ = machine::prepare();
-    }
+    let run = args.isolation.enter(workload.has_networks(), args.quiet)?;
     let out = super::hunt::folder("crash", workload, args.out.as_deref(), args.partition);
-    let (interrupt, trials) = super::hunt::prepare(&out, args.jobs)?;
+    let (interrupt, trials) = (run.interrupt.clone(), super::hunt::trials(&out, args.jobs, &args.isolation)?);
     let board = Board::new(ProgressMode::choose(args.quiet));
     board.say(&format!("trying crash points for {}; Ctrl-C keeps what was found", show_duration(args.time)));
     let words = ["crash".to_owned(), args.file.display().to_string()]
         .into_iter()
-        .chain(flags(&args.overrides.overrides()));
+        .chain(flags(&args.overrides.overrides()))
+        .chain(args.isolation.flags());
     let options = Options {
         out,
+        run,
         time: args.time,
         part: args.partition.unwrap_or((1, 1)),
         errors: args.errors,

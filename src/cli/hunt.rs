@@ -7,12 +7,12 @@ use std::time::Duration;
 use clap::Args;
 
 use super::grade::partition;
+use super::isolation::{IsolationArgs, fail, interrupt};
 use super::overrides::{OverrideArgs, show_assumed, show_errors};
 use super::run::{DEFAULT_RESULTS, print};
 use super::shrink::{rerun, time, unpack};
 use super::{EXIT_BROKEN, EXIT_USAGE, names};
 use crate::output::disk;
-use crate::run::interrupt::Interrupt;
 use crate::runner::progress::Board;
 use crate::search::hunt::{Options, Source, Subject, hunt};
 use crate::search::trial::Trials;
@@ -21,7 +21,7 @@ use config::units::{self, show_duration};
 use reports::progress::ProgressMode;
 use reports::results::json_text;
 use reports::style::clean;
-use workload::{Overrides, Workload, title};
+use workload::{Workload, title};
 
 /// Try aimed schedules of faults until something breaks, and shrink it
 #[derive(Args, Clone, Debug)]
@@ -52,6 +52,8 @@ pub struct HuntArgs {
     jobs: Option<u16>,
     #[command(flatten)]
     overrides: OverrideArgs,
+    #[command(flatten)]
+    isolation: IsolationArgs,
     /// Print the summary as JSON
     #[arg(long)]
     json: bool,
@@ -66,7 +68,7 @@ fn time_or_zero(text: &str) -> Result<Duration, String> {
 
 /// Runs `harness hunt`. The exit codes are those of `harness run`.
 pub fn main(args: &HuntArgs) -> ExitCode {
-    let overrides = Overrides { started_by: Some("hunt"), ..args.overrides.overrides() };
+    let overrides = args.overrides.overrides();
     let workload = match Workload::load(&names::workload(&args.file), &overrides) {
         Ok(workload) => workload,
         Err(errors) => {
@@ -75,10 +77,7 @@ pub fn main(args: &HuntArgs) -> ExitCode {
         }
     };
     show_assumed(&workload);
-    ExitCode::from(perform(args, &workload).unwrap_or_else(|(code, why)| {
-        eprintln!("error: {why}");
-        code
-    }))
+    ExitCode::from(perform(args, &workload).unwrap_or_else(fail))
 }
 
 pub(super) fn refuse_matrix(workload: &Workload) -> Result<(), String> {
@@ -110,19 +109,23 @@ pub(super) fn folder(
     folder
 }
 
-/// Listens for signals, and makes room for the runs of a search in `out`.
-pub(super) fn prepare(out: &Path, jobs: Option<u16>) -> Result<(Interrupt, Trials), (u8, String)> {
-    let interrupt =
-        Interrupt::install().map_err(|error| (EXIT_BROKEN, format!("cannot listen for signals: {error}")))?;
-    let trials = Trials::new(out, jobs.map(usize::from))
+/// Makes room for the runs of a search in `out`.
+pub(super) fn trials(
+    out: &Path,
+    jobs: Option<u16>,
+    isolation: &IsolationArgs,
+) -> Result<Trials, (u8, String)> {
+    let mut trials = Trials::new(out, jobs.map(usize::from))
         .map_err(|error| (if disk::is_full(&error) { EXIT_BROKEN } else { EXIT_USAGE }, error.to_string()))?;
-    Ok((interrupt, trials))
+    trials.flags = isolation.all_flags();
+    Ok(trials)
 }
 
 fn perform(args: &HuntArgs, workload: &Workload) -> Result<u8, (u8, String)> {
     refuse_matrix(workload).map_err(|why| (EXIT_USAGE, why))?;
+    args.isolation.check(workload)?;
     let out = folder("hunt", workload, args.out.as_deref(), args.partition);
-    let (interrupt, trials) = prepare(&out, args.jobs)?;
+    let (interrupt, trials) = (interrupt()?, trials(&out, args.jobs, &args.isolation)?);
     let subject = subject(workload, &out);
     let plan = subject.describe().map_err(|why| (EXIT_USAGE, why))?;
     let board = Board::new(ProgressMode::choose(args.quiet));

@@ -6,22 +6,22 @@ use std::process::ExitCode;
 
 use clap::Args;
 
+use super::isolation::{IsolationArgs, fail};
 use super::overrides::{OverrideArgs, flags, show_assumed, show_errors};
 use super::run::{command, print};
 use super::{EXIT_BROKEN, EXIT_USAGE, EXIT_VALID, listen};
 use crate::lab::{self, TOURS, Tour};
 use crate::run::engine::{Finished, INTERRUPTED};
-use crate::run::interrupt::Interrupt;
 use crate::run::options::Options;
-use checks::counted;
-use network::machine;
+use checks::{Capability, counted};
 use reports::problems;
-use reports::progress::ProgressMode;
 use reports::results::Results;
 use reports::style::Style;
 use reports::table;
 use workload::fault::Traced;
-use workload::{Overrides, Workload};
+use workload::{Command, Overrides, Workload};
+
+pub(super) static LAB: Command = Command { name: "lab", needs: &[Capability::Processes] };
 
 /// Run a cluster and control it in the browser: kill nodes, cut links, send requests, check what happened
 #[derive(Args, Clone, Debug)]
@@ -34,6 +34,8 @@ pub struct LabArgs {
     tour: Option<String>,
     #[command(flatten)]
     overrides: OverrideArgs,
+    #[command(flatten)]
+    isolation: IsolationArgs,
     /// The port of the page
     #[arg(long, value_name = "N", env = "GATEWAY_PORT", default_value_t = 8080)]
     port: u16,
@@ -54,7 +56,7 @@ pub struct LabArgs {
 /// Runs `harness lab` until it is interrupted.
 pub fn main(args: &LabArgs) -> ExitCode {
     let tour = args.tour.as_deref().and_then(Tour::find);
-    let overrides = Overrides { started_by: Some("lab"), ..args.overrides.overrides() };
+    let overrides = Overrides { started_by: Some(&LAB), ..args.overrides.overrides() };
     let loaded = match (&args.file, tour) {
         (Some(file), _) => Workload::load_cells(&super::names::workload(file), &overrides)
             .map(|cells| cells.list.into_iter().next()),
@@ -72,6 +74,9 @@ pub fn main(args: &LabArgs) -> ExitCode {
         }
     };
     show_assumed(&workload);
+    if let Err(error) = args.isolation.check(&workload) {
+        return fail(error).into();
+    }
     // Before this process enters a network of its own, where no browser could reach it.
     let server = match listen::listen(args.host, args.port, lab::SITE) {
         Ok(server) => server,
@@ -84,13 +89,9 @@ pub fn main(args: &LabArgs) -> ExitCode {
     if !args.no_open {
         listen::open(&url);
     }
-    // Before there is a second thread, as for a run.
-    if !workload.cluster.host_network {
-        let _ = machine::prepare();
-    }
-    let interrupt = match Interrupt::install() {
-        Ok(interrupt) => interrupt,
-        Err(error) => return broken(&format!("cannot listen for signals: {error}")),
+    let options = match args.isolation.enter(workload.has_networks(), false) {
+        Ok(options) => options,
+        Err(error) => return fail(error).into(),
     };
     listen::announce(&url);
     let seed = workload.seed;
@@ -107,16 +108,14 @@ pub fn main(args: &LabArgs) -> ExitCode {
         words.extend(args.file.iter().map(|file| file.display().to_string()));
         words.extend(tour.iter().flat_map(|tour| ["--tour".to_owned(), tour.name.to_owned()]));
         words.extend(flags(overrides));
+        words.extend(args.isolation.flags());
         words.extend(["--seed".to_owned(), seed.to_string()]);
         let options = Options {
             results: args.results.clone(),
-            progress: ProgressMode::Quiet,
-            interrupt: interrupt.clone(),
+
             rerun: command(words),
             cell: cell.clone(),
-            isolation: None,
-            hidden: Vec::new(),
-            ends_at: None,
+            ..options.clone()
         };
         lab::Setup { workload, options }
     };

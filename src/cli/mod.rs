@@ -9,12 +9,14 @@ mod explain;
 mod grade;
 mod hunt;
 mod init;
+mod isolation;
 mod lab;
 mod list;
 mod listen;
 mod maelstrom;
 mod manual;
 mod names;
+mod needs;
 mod node;
 mod overrides;
 mod report;
@@ -32,7 +34,7 @@ use std::ffi::OsString;
 use std::path::Path;
 use std::process::ExitCode;
 
-use clap::{CommandFactory as _, Parser, Subcommand};
+use clap::{CommandFactory as _, FromArgMatches as _, Parser, Subcommand};
 
 pub use reports::verdict::{
     EXIT_BROKEN, EXIT_INTERRUPTED, EXIT_INVALID, EXIT_UNKNOWN, EXIT_USAGE, EXIT_VALID,
@@ -79,7 +81,14 @@ enum Command {
     Warden,
     /// Run a node on a host; started by the harness itself
     #[command(hide = true)]
-    Agent,
+    Agent {
+        #[arg(long)]
+        home: bool,
+    },
+}
+
+fn command() -> clap::Command {
+    needs::hide_refused(Cli::command())
 }
 
 /// Parses and runs the command line `words`, of which the first is the name of the program.
@@ -99,7 +108,7 @@ pub fn start(mut words: Vec<OsString>) -> ExitCode {
         eprintln!("error: {why}");
         return ExitCode::from(usage);
     }
-    match Cli::try_parse_from(words) {
+    match command().try_get_matches_from(words).and_then(|matches| Cli::from_arg_matches(&matches)) {
         Ok(cli) => main(cli),
         Err(error) => {
             // The reader may have closed the pipe.
@@ -141,10 +150,10 @@ fn perform(command: Command) -> ExitCode {
         Command::Schema(args) => schema::main(args),
         Command::Node(args) => node::main(args),
         Command::Client(args) => client::main(args),
-        Command::Completions(args) => manual::completions(&args, Cli::command()),
-        Command::Man(args) => manual::man(&args, Cli::command()),
+        Command::Completions(args) => manual::completions(&args, self::command()),
+        Command::Man(args) => manual::man(&args, self::command()),
         Command::Warden => warden::main(),
-        Command::Agent => agent::main(),
+        Command::Agent { home } => agent::main(home),
     }
 }
 

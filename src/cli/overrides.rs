@@ -5,6 +5,7 @@ use std::path::PathBuf;
 
 use clap::Args;
 
+use checks::offer::{EXTERNAL, HOSTS, Offer};
 use clients::client::Protocol;
 use workload::{Overrides, Workload, WorkloadErrors};
 
@@ -45,6 +46,11 @@ pub struct OverrideArgs {
 }
 
 impl OverrideArgs {
+    /// What the backend offers that these flags choose.
+    pub fn offer(&self) -> Offer {
+        Offer::default().with(&EXTERNAL, self.at.is_some()).with(&HOSTS, self.hosts.is_some())
+    }
+
     /// The overrides for loading a workload.
     pub fn overrides(&self) -> Overrides {
         let protocol = self.protocol.iter().map(|name| {

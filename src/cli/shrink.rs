@@ -8,6 +8,7 @@ use std::time::{Duration, Instant};
 
 use clap::Args;
 
+use super::isolation::{IsolationArgs, fail};
 use super::overrides::show_errors;
 use super::run::{DEFAULT_RESULTS, command, print};
 use super::{EXIT_BROKEN, EXIT_INTERRUPTED, EXIT_UNKNOWN, EXIT_USAGE, EXIT_VALID};
@@ -61,6 +62,8 @@ pub struct ShrinkArgs {
     /// Set any key of the workload: settle.within=5s
     #[arg(long = "set", value_name = "PATH=VALUE")]
     sets: Vec<String>,
+    #[command(flatten)]
+    isolation: IsolationArgs,
     /// The folder for results; one failed run of the small workload is kept there
     #[arg(long, value_name = "DIR", default_value = DEFAULT_RESULTS)]
     results: PathBuf,
@@ -86,10 +89,7 @@ pub fn main(args: &ShrinkArgs) -> ExitCode {
     let done = load(args).map_err(refuse).and_then(|failure| {
         perform(args, &failure, deadline).map_err(|error| (EXIT_BROKEN, error.to_string()))
     });
-    ExitCode::from(done.unwrap_or_else(|(code, why)| {
-        eprintln!("error: {why}");
-        code
-    }))
+    ExitCode::from(done.unwrap_or_else(fail))
 }
 
 /// Reads the failed run, and makes sure that the result can be written.
@@ -119,11 +119,12 @@ fn load(args: &ShrinkArgs) -> Result<Failure, String> {
     let results = Results::read(folder).map_err(|error| error.to_string())?;
     let kind = chosen(&results, args.violation.as_deref()).map_err(|why| format!("{shown}: {why}"))?;
     let (node, vars, sets) = (args.node.clone(), args.vars.clone(), args.sets.clone());
-    let overrides = Overrides { node, vars, sets, started_by: Some("shrink"), ..Overrides::default() };
+    let overrides = Overrides { node, vars, sets, ..Overrides::default() };
     let workload = source::of_run(&text, folder, &results, &overrides).map_err(|errors| {
         show_errors(&errors);
         "the workload of that run is not valid here; `--node`, `--var` and `--set` change it".to_owned()
     })?;
+    args.isolation.check(&workload).map_err(|(_, why)| why)?;
     if workload.faults.is_empty() && !results.faults.is_empty() {
         return Err(format!(
             "{shown}: its faults were made by hand; save them as a workload in the lab, and run that"
@@ -183,7 +184,10 @@ fn chosen(results: &Results, name: Option<&str>) -> Result<ViolationKind, String
 fn perform(args: &ShrinkArgs, failure: &Failure, deadline: Instant) -> io::Result<u8> {
     let interrupt = Interrupt::install()?;
     let mut trials = Trials::new(&args.results, args.jobs.map(usize::from))?;
-    trials.isolates = failure.results.isolation.is_some();
+    trials.flags = args.isolation.all_flags();
+    if failure.results.isolation.is_some() && !args.isolation.is_asked() {
+        trials.flags.push("--isolation=auto".to_owned());
+    }
     let board = Board::new(ProgressMode::choose(args.quiet));
     let time = units::show_duration(args.time);
     board

@@ -8,14 +8,13 @@ use std::time::{Duration, Instant};
 use clap::Args;
 
 use super::client::parse_seconds;
+use super::isolation::{IsolationArgs, fail};
 use super::overrides::{OverrideArgs, flags, show_assumed, show_errors};
 use super::run::{command, print};
 use super::{EXIT_BROKEN, EXIT_INTERRUPTED, EXIT_INVALID, EXIT_USAGE, EXIT_VALID};
 use crate::attach::{self, Obstacle, Progress, TryOutcome};
-use crate::run::interrupt::Interrupt;
 use crate::run::options::Options;
-use network::machine;
-use reports::progress::ProgressMode;
+use checks::Capability;
 use reports::style::{Paint, Style, one_line};
 use workload::{Overrides, Workload};
 
@@ -29,6 +28,8 @@ pub struct TryArgs {
     pub file: PathBuf,
     #[command(flatten)]
     pub overrides: OverrideArgs,
+    #[command(flatten)]
+    isolation: IsolationArgs,
     /// Save what was found to this file: a protocol or, if only settings were found, the workload with them
     #[arg(long, value_name = "FILE")]
     pub write: Option<PathBuf>,
@@ -53,14 +54,14 @@ pub fn main(args: &TryArgs) -> ExitCode {
     // Images are built first, as no engine works in the namespaces. Mistakes are told below.
     let loaded = Workload::load(&args.file, &args.overrides.overrides());
     loaded.iter().for_each(show_assumed);
-    let is_elsewhere = args.overrides.at.is_some() || loaded.is_ok_and(|workload| workload.runs_already());
-    // Before there is a second thread, as for a run.
-    if !is_elsewhere {
-        let _ = machine::prepare();
-    }
-    let interrupt = match Interrupt::install() {
-        Ok(interrupt) => interrupt,
-        Err(error) => return broken(&format!("cannot listen for signals: {error}")),
+    // One that does not load yet may do so with plain reads.
+    let has_networks = loaded
+        .as_ref()
+        .map_or_else(|_| args.overrides.offer().has(Capability::Sandbox), Workload::has_networks);
+    let allowed = loaded.iter().try_for_each(|workload| args.isolation.check(workload));
+    let options = match allowed.and_then(|()| args.isolation.enter(has_networks, false)) {
+        Ok(options) => options,
+        Err(error) => return fail(error).into(),
     };
     let results = match tempfile::tempdir() {
         Ok(results) => results,
@@ -90,25 +91,18 @@ pub fn main(args: &TryArgs) -> ExitCode {
             }
         };
         let Some(workload) = workload else { return broken("the workload has no cell") };
-        if workload.groups.iter().any(|group| group.has_clients) || !workload.roster.members.spare.is_empty()
+        let is_spare = |node: &String| workload.roster.members.spare.contains(node);
+        if workload.groups.iter().any(|group| group.has_clients)
+            || !workload.cluster.nodes.is_sorted_by_key(is_spare)
         {
             eprintln!(
-                "error: `harness try` knows only equal nodes that all run, and this workload has a [[group]] with clients, or a spare"
+                "error: `harness try` needs all nodes with clients in `cluster.nodes`, and spares last"
             );
             return ExitCode::from(EXIT_USAGE);
         }
-        let options = Options {
-            results: results.path().to_owned(),
-            progress: ProgressMode::choose(true),
-            interrupt: interrupt.clone(),
-            rerun: String::new(),
-            cell: Vec::new(),
-            isolation: None,
-            hidden: Vec::new(),
-            ends_at: None,
-        };
+        let options = Options { results: results.path().to_owned(), ..options.clone() };
         let attempt = attach::attempt(&workload, &options, left, &progress);
-        if interrupt.asked() {
+        if options.interrupt.asked() {
             eprintln!("interrupted; all nodes were ended");
             return ExitCode::from(EXIT_INTERRUPTED);
         }
@@ -224,6 +218,7 @@ fn show(args: &TryArgs, overrides: &Overrides, changed: &[Obstacle], attempt: Tr
     sets.retain(|set| attempt.protocol.is_none() || !set.starts_with("client.protocol="));
     let overrides = Overrides { sets, ..overrides.clone() };
     words.extend(flags(&overrides));
+    words.extend(args.isolation.flags());
     if let (None, Some(path)) = (&attempt.protocol, &args.write) {
         let has_settings = !changed.is_empty() || !attempt.sets.is_empty();
         let reason = match &attempt.obstacle {

@@ -1,4 +1,4 @@
-//! `harness validate`: checks files without running anything.
+//! `harness validate`: checks files without starting a node.
 
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
@@ -18,7 +18,9 @@ use reports::style::clean;
 use workload::fault::schedule::MAX_SCHEDULED;
 use workload::{Cells, Overrides, PlainWorkload, Workload};
 
-/// Check workload files, protocol files and rubrics, without running anything
+/// Check workload files, protocol files and rubrics, without starting a node
+///
+/// An image that a workload names is built or pulled if need be, as its command and ports are part of the workload. That is said first.
 #[derive(Args, Debug)]
 pub struct ValidateArgs {
     /// Files, or names from `harness list`. If workloads have the same name, write rubrics/lab2 or protocols/lab2

@@ -383,7 +383,9 @@ fn loaded(
     is_composed: bool,
 ) -> Option<(Workload, bool)> {
     const BUNDLED: &str = "{{ harness }} node lww";
-    let mut overrides = Overrides { started_by: Some("grade"), ..Overrides::default() };
+    static GRADE: workload::Command =
+        workload::Command { name: "grade", needs: &[checks::Capability::Sandbox] };
+    let mut overrides = Overrides { started_by: Some(&GRADE), ..Overrides::default() };
     match is_composed {
         // Such a workload needs no command of its own.
         true => overrides.sets.push(format!("cluster.command={BUNDLED}")),

@@ -63,7 +63,7 @@ pub(super) async fn now(lab: &Arc<Lab>, settle: bool) -> Result<Json, Refusal> {
 
 /// Checks the first `length` bytes of the history.
 fn judge(lab: &Lab, session: &Session, length: u64) -> Result<(Results, String), String> {
-    let sent = session.shared().ok().and_then(|shared| shared.traffic.so_far(&shared.search_scope()).ok());
+    let sent = session.shared().ok().and_then(|shared| shared.sent_so_far());
     let mut record = read_so_far(&session.folder.join("history.jsonl"), length, sent)?;
     checks::early::trust_open_faults(&mut record);
     // A session may have a power loss, but need not.

@@ -161,6 +161,10 @@ impl Session {
         if scheduled.cuts_clients(&self.nodes) && self.shared()?.programs.is_none() {
             return Err(Refusal::invalid("the clients have links only with a client program".to_owned()));
         }
+        if let Some(why) = shared.plan.offer.refusal(&scheduled.needs(&self.nodes)) {
+            return Err(Refusal::conflict(format!("`{}` {why}", scheduled.f)));
+        }
+        shared.backend.admit(&scheduled).map_err(Refusal::conflict)?;
         let needed = workload::fault::traced([&scheduled]);
         if needed.disk && !self.traced.disk || needed.clock && !self.traced.clock {
             let why = format!("`{}` needs nodes that are traced: start the lab with --trace", scheduled.f);

@@ -1,4 +1,4 @@
-//! A cluster that already runs (`cluster.at`): waiting for its nodes, and keeping the run apart from its data.
+//! Nodes that the harness cannot start or watch: waiting for them, and keeping the run apart from their data.
 
 use std::collections::HashMap;
 use std::hash::{BuildHasher as _, Hasher as _, RandomState};
@@ -11,8 +11,8 @@ use tokio::time::{sleep, timeout};
 
 use super::context::RunContext;
 use super::earlier_data::foreign_data;
-use super::folder::Folder;
-use super::system::{SetupError, System};
+use super::plan::Site;
+use super::system::System;
 use clients::load::Prober;
 use reports::progress::RunEvent;
 use reports::results::Failure;
@@ -29,11 +29,11 @@ pub(super) fn fresh_prefix() -> String {
     format!("h{:010x}_", RandomState::new().build_hasher().finish() >> 24)
 }
 
-/// Waits until every node answers, and makes sure that the run will see only its own data.
+/// Waits until every node answers, and makes sure that the run will see only its own data. Returns a note for the report.
 ///
 /// # Errors
 /// A node does not answer, or shows what the run has not written.
-pub fn join(system: &System) -> Result<(), Failure> {
+pub fn join(system: &System) -> Result<String, Failure> {
     let System { shared, runtime, .. } = system;
     let began = Instant::now();
     await_nodes(shared, "before the load")?;
@@ -45,13 +45,17 @@ pub fn join(system: &System) -> Result<(), Failure> {
         })?;
         shared.progress.event(&RunEvent::NodeReady { node: node.clone(), after: began.elapsed() });
     }
-    Ok(())
+    Ok(format!(
+        "the cluster ran already, so its processes, logs and messages were not seen, and no causes are given. All keys of this run \
+         begin with {} and are still there",
+        system.plan.prefixed("")
+    ))
 }
 
 /// One node under two names would agree with itself.
 fn refuse_aliases(shared: &RunContext) -> Result<(), Failure> {
     let mut owners = HashMap::new();
-    for (id, (host, port)) in shared.plan.ids.iter().zip(&shared.plan.at) {
+    for (id, Site { host, port, .. }) in shared.plan.ids.iter().zip(&shared.plan.sites) {
         for address in (host.as_str(), *port).to_socket_addrs().into_iter().flatten() {
             if let Some(other) = owners.insert(address, id).filter(|other| *other != id) {
                 let what = format!(
@@ -64,29 +68,13 @@ fn refuse_aliases(shared: &RunContext) -> Result<(), Failure> {
     Ok(())
 }
 
-/// The system of a run, once it can take the load.
-pub(super) fn joined(mut system: System) -> Result<System, SetupError> {
-    if let Err(failure) = join(&system) {
-        let mistake = system.shared.programs.as_ref().and_then(|all| all.conclude());
-        return Err(SetupError::System(mistake.map_or(failure, super::programs::failure)));
-    }
-    // Their processes are not known.
-    system.nodes = system.shared.plan.ids.iter().map(|id| (id.clone(), 0)).collect();
-    system.notes.push(format!(
-        "the cluster ran already, so its processes, logs and messages were not seen, and no causes are given. All keys of this run \
-         begin with {} and are still there",
-        system.plan.prefixed("")
-    ));
-    Ok(system)
-}
-
 /// Waits until each node takes connections and is ready, or the run is cut short. `when`: for the message.
 pub(super) fn await_nodes(shared: &RunContext, when: &str) -> Result<(), Failure> {
     let until = Instant::now() + shared.ready_within;
     let is_cut_short = || shared.interrupt.asked() || shared.is_program_broken();
     // First all ports: a client program may connect to every node when it starts.
     for is_asked in [false, true] {
-        for (place, (host, port)) in shared.plan.at.iter().enumerate() {
+        for (place, Site { host, port, .. }) in shared.plan.sites.iter().enumerate() {
             let mut prober = Prober::new(&shared.targets, shared.clients, place).filter(|_| is_asked);
             let mut ask = async || match &mut prober {
                 Some(prober) => prober.ready().await,
@@ -132,9 +120,4 @@ pub(super) fn note_outages(shared: &Arc<RunContext>, faults: &[ScheduledFault], 
         shared.outages.note(&node, false, epoch + fault.at);
         shared.outages.note(&node, true, fault.until.map_or(now, |until| now.min(epoch + until)));
     }
-}
-
-/// Removes the empty records of the links, from which checks would conclude that the nodes sent each other nothing.
-pub(super) fn forget_links(folder: &Folder) -> std::io::Result<()> {
-    [folder.sent(), folder.messages()].iter().filter(|file| file.exists()).try_for_each(std::fs::remove_file)
 }

@@ -9,19 +9,20 @@ use std::time::Duration;
 
 pub use super::context::Bypasses;
 use super::context::RunContext;
+use checks::Capability;
 use network::NetworkError;
 
 /// How often the connection table is polled: more often than most requests time out, so that few are missed.
 const POLL: Duration = Duration::from_millis(50);
 
 /// Polls the connection table on a separate thread until [`Bypasses::stop`]. Does nothing where every node is guarded
-/// or has its own network, and for nodes that run already or on hosts, which have no links.
+/// or has its own network, and where messages do not pass through the harness.
 ///
 /// # Errors
 /// When this system has no connection table that can be read; the run can continue without.
 pub fn watch(shared: &Arc<RunContext>, nodes: &[String]) -> Result<(), NetworkError> {
     let is_closed = |node: &String| shared.network.machine(node).is_some() || shared.cluster.is_guarded(node);
-    if !shared.plan.at.is_empty() || shared.remote.is_some() || nodes.iter().all(is_closed) {
+    if !shared.plan.offer.has(Capability::Messages) || nodes.iter().all(is_closed) {
         return Ok(());
     }
     let mut bypass = shared.network.bypass()?;

@@ -26,7 +26,7 @@ pub enum Purpose {
 
 impl Purpose {
     /// The name of the process, and of its log. No node's id has a plus.
-    fn name(self, node: &str) -> String {
+    pub(super) fn name(self, node: &str) -> String {
         match self {
             Purpose::Fault => format!("{node}+commands"),
             Purpose::Readiness => format!("{node}+ready"),
@@ -48,21 +48,40 @@ pub(super) fn specs(
     of_faults.chain(for_readiness.iter().map(|node| spec(node, Purpose::Readiness))).collect()
 }
 
-#[derive(Debug)]
-pub struct Commands {
+/// Runs one command at a time for each node and purpose.
+pub trait Commands: Send + Sync {
+    /// `env`: the variables that differ from those of the node's first start.
+    fn begin(
+        &self,
+        node: &str,
+        purpose: Purpose,
+        argv: Vec<String>,
+        env: BTreeMap<String, String>,
+    ) -> Result<(), String>;
+    /// `None`: it has not ended yet.
+    fn outcome(&self, node: &str, purpose: Purpose) -> Option<CommandEnd>;
+    fn abort(&self, node: &str, purpose: Purpose);
+
+    fn shut_down(&self) -> Result<(), String> {
+        Ok(())
+    }
+}
+
+pub(super) struct Supervised {
     cluster: Cluster,
     /// By process, the number of the first line of its log that is of the command under way.
     first_lines: Mutex<BTreeMap<String, u64>>,
     logs: Vec<PathBuf>,
 }
 
-impl Commands {
+impl Supervised {
     pub(super) fn new(cluster: Cluster, logs: Vec<PathBuf>) -> Self {
         Self { cluster, first_lines: Mutex::default(), logs }
     }
+}
 
-    /// `env`: the variables that differ from those of the node's first start.
-    pub fn begin(
+impl Commands for Supervised {
+    fn begin(
         &self,
         node: &str,
         purpose: Purpose,
@@ -76,8 +95,7 @@ impl Commands {
         started.map(drop).map_err(|error| error.to_string())
     }
 
-    /// `None`: it has not ended yet.
-    pub fn outcome(&self, node: &str, purpose: Purpose) -> Option<CommandEnd> {
+    fn outcome(&self, node: &str, purpose: Purpose) -> Option<CommandEnd> {
         let name = purpose.name(node);
         let status = self.cluster.wait_exit(&name, Instant::now())?;
         let first = self.first_lines.lock().get(&name).copied();
@@ -90,13 +108,13 @@ impl Commands {
         Some(CommandEnd { code: status.code, output })
     }
 
-    pub fn abort(&self, node: &str, purpose: Purpose) {
+    fn abort(&self, node: &str, purpose: Purpose) {
         // It may have ended meanwhile.
         let _ = self.cluster.kill(&purpose.name(node));
     }
 
     /// Ends all commands, and removes the logs of the processes that have run none.
-    pub fn shut_down(&self) -> Result<(), String> {
+    fn shut_down(&self) -> Result<(), String> {
         let ended = self.cluster.shutdown().map_err(|error| error.to_string());
         for log in self.logs.iter().filter(|log| log.metadata().is_ok_and(|log| log.len() == 0)) {
             // An empty file that stays does no harm.

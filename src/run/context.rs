@@ -8,23 +8,23 @@ use std::time::{Duration, Instant};
 use parking_lot::{Mutex, MutexGuard};
 
 use super::assertions::AssertionWatch;
+use super::backend::Backend;
 use super::commands::{Commands, Situations};
 use super::interrupt::Interrupt;
 use super::jail::Hosts;
 use super::machines::NodeMachines;
 use super::outages::Outages;
 use super::plan::ClusterPlan;
-use super::remote::Remote;
 use super::routed::Routing;
 use super::unready::Unready;
-use checks::End;
+use checks::{Capability, End};
 use clients::client::program::Programs;
 use clients::load::Targets;
 use clients::traffic::{SearchScope, TrafficLog};
 use cluster::{Cluster, CpuWaits};
 use histories::history::nemesis::Event;
 use histories::history::recorder::Recorder;
-use histories::history::{Life, Phase};
+use histories::history::{Life, Phase, SentWrites};
 use network::Network;
 use reports::progress::{Progress, RunEvent};
 use workload::RenderedNode;
@@ -120,7 +120,7 @@ pub struct RunContext {
     pub assertions: Arc<AssertionWatch>,
     pub cluster: Cluster,
     /// The processes of the user's commands, if the workload may have any.
-    pub commands: Option<Commands>,
+    pub commands: Option<Box<dyn Commands>>,
     /// The members, and the version of each node.
     pub situations: Situations,
     /// Their disks and clocks. A tracer holds files open, so it is dropped before these are unmounted.
@@ -132,9 +132,9 @@ pub struct RunContext {
     /// Set if the nodes speak Maelstrom's protocol.
     pub routing: Option<Routing>,
     /// The links.
-    pub network: Network,
-    /// Set if the nodes run on hosts; dropped after their processes.
-    pub remote: Option<Remote>,
+    pub network: Arc<Network>,
+    /// Where the nodes are; dropped after their processes.
+    pub(crate) backend: Arc<dyn Backend>,
     /// The history being written.
     pub recorder: Arc<Recorder>,
     /// Nodes that have answered.
@@ -167,6 +167,11 @@ impl RunContext {
         SearchScope { network: &self.network, written: self.targets.written(), epoch: self.recorder.clock() }
     }
 
+    /// The writes that nodes have sent each other so far; `None`: that is not known.
+    pub fn sent_so_far(&self) -> Option<SentWrites> {
+        self.traffic.so_far(&self.search_scope()).ok().filter(|_| self.plan.offer.has(Capability::Messages))
+    }
+
     /// Whether the client program or a library has made a mistake, or a node behind the router a slip, which ends the run.
     pub fn is_program_broken(&self) -> bool {
         self.programs.as_ref().is_some_and(|programs| programs.mistake().is_some())
@@ -196,14 +201,7 @@ impl RunContext {
         }
         let has_console =
             self.targets.place_of(node).is_some_and(|place| self.targets.console(place).is_some());
-        if let Some(remote) = &self.remote {
-            return remote.is_listening(node, has_console);
-        }
-        match has_console {
-            true => self.network.is_open(node),
-            false => self.network.is_serving(node),
-        }
-        .unwrap_or(false)
+        self.backend.is_listening(node, has_console)
     }
 
     /// Starts `node`, records that, and returns its pid.

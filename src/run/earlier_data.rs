@@ -18,7 +18,7 @@ pub(super) async fn left_on_hosts(
     workload: &Workload,
 ) -> Option<String> {
     // Only a user's checker knows what its keys should hold at first, and a load's own set-up overwrites them.
-    if shared.remote.is_none() || !workload.checkers.is_empty() || !plan.setup().is_empty() {
+    if !shared.backend.keeps_old_files() || !workload.checkers.is_empty() || !plan.setup().is_empty() {
         return None;
     }
     let mut keys = vec![plan.prefixed("unwritten"), plan.own_key(0)];

@@ -30,7 +30,7 @@ pub(super) fn watch(options: &Options, system: &mut System) -> Result<(), SetupE
     let time_limit = CpuAwareTimeout::new(within, shared, &shared.plan.ids);
     let election = CpuAwareTimeout::new(elect_within, shared, &shared.plan.ids);
     while leaders.leader().is_none() {
-        if let Some(failure) = early_exit(shared, &system.events, Duration::ZERO) {
+        if let Some(failure) = early_exit(shared, &system.events) {
             return Err(SetupError::System(failure));
         }
         if options.interrupt.asked() || shared.is_program_broken() {

@@ -9,7 +9,7 @@ pub use super::options::Options;
 use super::outcome::Outcome;
 pub use super::phases::Control;
 use super::phases::{self, Ending, Running};
-use super::{at, conclude, plan};
+use super::{conclude, plan};
 use reports::results::Results;
 use reports::verdict::EXIT_INVALID;
 use workload::Workload;
@@ -42,9 +42,6 @@ pub fn run_controlled(
     options: &Options,
     control: Option<Control<'_>>,
 ) -> io::Result<Finished> {
-    if control.is_some() && workload.has_hosts() {
-        return Err(io::Error::other(super::remote::ONLY_RUNS));
-    }
     let start = (SystemTime::now(), Instant::now());
     options.interrupt.set_judging(false);
     let folder = create_folder(workload, options, start.0)?;
@@ -61,9 +58,7 @@ pub fn run_controlled(
         is_whole = ending == Ending::Settled && !options.interrupt.asked();
         running.shut_down(ending, &mut outcome);
     }
-    if workload.runs_already() || workload.has_hosts() {
-        at::forget_links(&folder)?;
-    }
+
     conclude::inspect_folder(&folder, &mut outcome);
 
     options.interrupt.set_judging(true);

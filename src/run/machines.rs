@@ -9,13 +9,12 @@ use std::time::{Instant, SystemTime};
 use parking_lot::Mutex;
 use tracer::{Counts, Loss, LostFile, LostName, Traced, Tracer};
 
+use super::backend::Backend;
 use super::folder::Folder;
-use super::plan::{ClusterPlan, NodePlan};
+use super::plan::ClusterPlan;
 use super::wipe::InitialFiles;
 use clients::load::WrittenValues;
-use cluster::NodeSpec;
-use cluster::remote::Session;
-use cluster::sandbox;
+use cluster::{Change, NodeSpec, Tracing, sandbox};
 use histories::history::machine::{LostBytes, MachineEvidence, Seen};
 use histories::history::recorder::Recorder;
 use histories::history::sent::word_of;
@@ -37,11 +36,11 @@ struct Machine {
     dir: PathBuf,
     /// All folders that it writes to.
     roots: Vec<Root>,
+    tracing: Option<Arc<dyn Tracing>>,
+    /// The same, if it is a thread of this process.
     tracer: Option<Arc<Tracer>>,
     /// `None`: the workload has no wipe.
     initial: Option<InitialFiles>,
-    /// Its host, if its files here are only what that has a copy of.
-    host: Option<Arc<Session>>,
     has_disk: bool,
     damages: Mutex<Damages>,
 }
@@ -54,8 +53,8 @@ struct Damages {
 }
 
 /// The machines of a run, by node.
-#[derive(Debug)]
 pub struct NodeMachines {
+    backend: Arc<dyn Backend>,
     machines: BTreeMap<String, Machine>,
     /// A time before the first start of a node, and after its directory was filled.
     since: SystemTime,
@@ -63,30 +62,24 @@ pub struct NodeMachines {
 }
 
 impl NodeMachines {
-    /// Gives `specs`, one for each of `nodes`, the tracers that their faults need.
+    /// Gives `specs`, one for each node, the tracers that their faults need.
     ///
     /// # Errors
     /// Why processes cannot be traced here.
-    pub fn prepare(nodes: &[NodePlan], specs: &mut [NodeSpec], folder: &Folder) -> Result<Self, String> {
-        let mut needed: Vec<Traced> = nodes.iter().filter_map(|node| node.traced).collect();
-        needed.dedup();
-        for traced in needed {
-            let faults = if traced.disk { "`power-loss` and `disk` need" } else { "`clock` needs" };
-            tracer::probe(traced)
-                .map_err(|why| format!("{faults} to trace the nodes, which is not possible here: {why}"))?;
-        }
+    pub(super) fn prepare(
+        plan: &ClusterPlan,
+        specs: &mut [NodeSpec],
+        folder: &Folder,
+        backend: &Arc<dyn Backend>,
+    ) -> Result<Self, String> {
         let mut machines = BTreeMap::new();
-        for (node, spec) in nodes.iter().zip(specs) {
-            let (traced, confinement) = (node.traced, &node.process.confinement);
-            let volumes = node.process.container.iter().flat_map(|container| container.shared().cloned());
-            let foreign = confinement.foreign_places().into_iter().chain(volumes).collect();
-            let start = |traced| Tracer::start(&spec.id, traced, foreign);
-            let tracer = traced.map(start).transpose();
-            let tracer = tracer
-                .map_err(|error| format!("the tracer of {} did not start: {error}", spec.id))?
-                .map(Arc::new);
-            tracer.iter().for_each(|tracer| tracer.set_file_system(node.file_system));
-            spec.tracer = tracer.clone().zip(traced);
+        for ((node, site), spec) in plan.nodes.iter().zip(&plan.sites).zip(specs) {
+            let trace = |traced: Traced| {
+                let faults = if traced.disk { "`power-loss` and `disk` need" } else { "`clock` needs" };
+                let refuse = |why| format!("{faults} to trace the nodes, which is not possible here: {why}");
+                backend.trace(node, spec, traced).map_err(refuse)
+            };
+            let (tracing, confinement) = (node.traced.map(trace).transpose()?, &node.process.confinement);
             let dir = spec.jail.own.first().unwrap_or(&spec.cwd);
             let dir = dir.canonicalize().unwrap_or_else(|_| dir.clone());
             // A working directory for all nodes is the user's, unless each writes to a private copy of it.
@@ -99,21 +92,30 @@ impl NodeMachines {
             machines.insert(
                 spec.id.clone(),
                 Machine {
-                    dir,
+                    dir: site.directory.clone().unwrap_or(dir),
                     roots,
-                    tracer,
+                    tracing,
+                    tracer: spec.tracer.clone().map(|(tracer, _)| tracer),
                     initial,
-                    host: None,
                     has_disk: node.has_disk,
                     damages: Mutex::default(),
                 },
             );
         }
-        Ok(Self { machines, since: SystemTime::now(), damaged: Mutex::default() })
+        Ok(Self {
+            backend: Arc::clone(backend),
+            machines,
+            since: SystemTime::now(),
+            damaged: Mutex::default(),
+        })
     }
 
-    pub fn place_on(&mut self, host_of: impl Fn(&str) -> Option<Arc<Session>>) {
-        self.machines.iter_mut().for_each(|(node, machine)| machine.host = host_of(node));
+    pub fn change(&self, node: &str, change: Change) {
+        self.tracing(node).into_iter().for_each(|tracing| tracing.change(change));
+    }
+
+    pub fn tracing(&self, node: &str) -> Option<&dyn Tracing> {
+        self.machines.get(node)?.tracing.as_deref()
     }
 
     pub fn tracer(&self, node: &str) -> Option<&Tracer> {
@@ -122,15 +124,12 @@ impl NodeMachines {
 
     /// Lets all that the nodes have written so far count as synced.
     pub fn checkpoint(&self) {
-        self.machines
-            .values()
-            .filter_map(|machine| machine.tracer.as_ref())
-            .for_each(|tracer| tracer.checkpoint());
+        self.machines.keys().for_each(|node| self.change(node, Change::Checkpoint));
     }
 
     /// A sentence for a node that did not start, if the tracer may be the reason.
     pub fn refusal(&self, node: &str) -> Option<&'static str> {
-        (self.tracer(node)?.counts().refused_io_uring > 0).then_some(
+        (self.tracing(node)?.counts().refused_io_uring > 0).then_some(
             "it was refused io_uring, whose syncs cannot be traced: a program that needs it cannot be tested with \
              `power-loss` or `disk`",
         )
@@ -184,7 +183,7 @@ impl NodeMachines {
         let machine = self.machines.get(node).ok_or_else(|| format!("there is no node {node}"))?;
         self.record_reads(node, recorder);
         // As for `damage`.
-        machine.tracer.iter().for_each(|tracer| tracer.checkpoint());
+        self.change(node, Change::Checkpoint);
         let at_ns = recorder.clock().elapsed().as_nanos() as u64;
         let (done, mut repaired) = (std::mem::take(&mut machine.damages.lock().done), Vec::new());
         for (of_fault, path, wound) in done.into_iter().rev() {
@@ -206,7 +205,7 @@ impl NodeMachines {
     ) -> Result<Option<Seen>, String> {
         let machine = self.machines.get(node).ok_or_else(|| format!("there is no node {node}"))?;
         // A later power loss must not put back what was there before. A kernel may write its cache at any time.
-        machine.tracer.iter().for_each(|tracer| tracer.checkpoint());
+        self.change(node, Change::Checkpoint);
         self.record_reads(node, recorder);
         let mut damages = machine.damages.lock();
         let done = damage.apply(&machine.roots, self.since, &damages.unread);
@@ -231,11 +230,8 @@ impl NodeMachines {
             .as_ref()
             .ok_or("a node can get new files only if the workload has a `wipe` or [members]")?;
         // As for `damage`.
-        machine.tracer.iter().for_each(|tracer| tracer.checkpoint());
-        let restored = match &machine.host {
-            Some(host) => host.renew(),
-            None => initial.restore().map_err(|error| error.to_string()),
-        };
+        self.change(node, Change::Checkpoint);
+        let restored = self.backend.renew(node, initial);
         restored.map_err(|error| format!("the files of {node} could not be set back: {error}"))
     }
 
@@ -267,7 +263,7 @@ impl NodeMachines {
         written: &WrittenValues,
         epoch: Instant,
     ) -> Result<Seen, String> {
-        let tracer = self.tracer(node).ok_or_else(|| format!("{node} is not traced"))?;
+        let tracer = self.tracing(node).ok_or_else(|| format!("{node} is not traced"))?;
         let loss = tracer
             .lose_power(torn)
             .map_err(|error| format!("the files of {node} could not be set back: {error}"))?;

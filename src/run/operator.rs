@@ -1,6 +1,6 @@
 //! An operator's work on the real cluster: commands, requests to the client program, members and versions.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
@@ -9,9 +9,8 @@ use tokio::task::JoinHandle;
 use super::assertions::files;
 use super::commands::Purpose;
 use super::context::RunContext;
-use super::direct::DirectCommands;
-use super::provision;
-use cluster::sandbox::Jail;
+
+use super::plan::Site;
 use histories::history::Outcome;
 use histories::history::machine::{MachineEvidence, Seen};
 use reports::results::Failure;
@@ -23,22 +22,28 @@ use workload::{Needs, Workload};
 const NEEDS_WITHIN: Duration = Duration::from_secs(60);
 const POLL: Duration = Duration::from_millis(5);
 
-/// Runs the check of `[needs]` as a command of the first node, which has what the nodes will have, or on each host.
+/// Runs the check of `[needs]` as a command of the first node on each machine, which has what the nodes will have.
 ///
 /// # Errors
 /// Something is not installed.
 pub(super) fn check_needs(shared: &RunContext, workload: &Workload) -> Result<(), Failure> {
-    let count = if shared.remote.is_some() { shared.plan.ids.len() } else { 1 };
-    shared.plan.ids.iter().take(count).try_for_each(|node| check_needs_at(shared, workload, node))
+    let mut seen = BTreeSet::new();
+    let mut first =
+        shared.plan.ids.iter().zip(&shared.plan.sites).filter(|(_, site)| seen.insert(&site.machine));
+    first.try_for_each(|node| check_needs_at(shared, workload, node))
 }
 
-fn check_needs_at(shared: &RunContext, workload: &Workload, node: &str) -> Result<(), Failure> {
+fn check_needs_at(
+    shared: &RunContext,
+    workload: &Workload,
+    (node, site): (&String, &Site),
+) -> Result<(), Failure> {
     let Some((Needs { check, install }, commands)) = workload.needs.as_ref().zip(shared.commands.as_ref())
     else {
         return Ok(());
     };
     let until = Instant::now() + NEEDS_WITHIN;
-    let place = workload.cluster.hosts.get(node).map(|host| format!(" on {host}")).unwrap_or_default();
+    let place = site.machine.as_ref().map(|host| format!(" on {host}")).unwrap_or_default();
     let failure = |what: String, log| Failure { what, log, ..Failure::default() };
     let argv = ["sh", "-c", check].map(str::to_owned).into();
     commands.begin(node, Purpose::Fault, argv, BTreeMap::new()).map_err(|why| failure(why, Vec::new()))?;
@@ -63,14 +68,11 @@ pub(super) struct RealOperator {
     shared: Arc<RunContext>,
     /// The requests to the client program that are under way, by node.
     requests: BTreeMap<String, JoinHandle<(Outcome, Option<String>)>>,
-    /// In the place of [`RunContext::commands`], for a cluster that already runs.
-    direct: Option<DirectCommands>,
 }
 
 impl RealOperator {
     pub(super) fn new(shared: &Arc<RunContext>) -> Self {
-        let direct = (!shared.plan.at.is_empty()).then(DirectCommands::default);
-        Self { shared: Arc::clone(shared), requests: BTreeMap::new(), direct }
+        Self { shared: Arc::clone(shared), requests: BTreeMap::new() }
     }
 
     /// Writes the `files` of a node that is down as its templates make them now, if they are `wanted` by name and text.
@@ -80,10 +82,7 @@ impl RealOperator {
             return Ok(());
         };
         rendered.files.retain(|name, text| wanted(name, text));
-        if let Some(host) = self.shared.remote.as_ref().and_then(|remote| remote.session(node)) {
-            return host.write(&rendered.files, false);
-        }
-        provision::write(&plan.nodes[place].process.dir, &rendered.files).map_err(|error| error.to_string())
+        self.shared.backend.write(&plan.nodes[place].process, &rendered.files)
     }
 }
 
@@ -103,24 +102,14 @@ impl Operator for RealOperator {
             return Ok(());
         }
         let argv = situations.words(plan, node, &command.text, subject)?;
-        let (assertions, writer) = (&self.shared.assertions, files::commands(node));
-        assertions.before_start(&writer);
-        if let Some((direct, place)) = self.direct.as_mut().zip(plan.place_of(node)) {
-            let process = &plan.nodes[place].process;
-            let mut env = process.env.clone();
-            assertions.announce(&writer, &Jail::default(), &mut env).map_err(|error| error.to_string())?;
-            return direct.begin(process, &argv, &env);
-        }
+        self.shared.assertions.before_start(&files::commands(node));
         let env = situations.render_anew(plan, node)?.map(|now| now.env).unwrap_or_default();
         commands.as_ref().ok_or("the workload has no commands")?.begin(node, Purpose::Fault, argv, env)
     }
 
     fn outcome(&mut self, node: &str) -> Option<CommandEnd> {
         if !self.requests.contains_key(node) {
-            return match &mut self.direct {
-                Some(direct) => direct.outcome(node),
-                None => self.shared.commands.as_ref()?.outcome(node, Purpose::Fault),
-            };
+            return self.shared.commands.as_ref()?.outcome(node, Purpose::Fault);
         }
         self.requests.get(node).filter(|request| request.is_finished())?;
         let (outcome, error) =
@@ -134,12 +123,9 @@ impl Operator for RealOperator {
     }
 
     fn abort(&mut self, node: &str) {
-        match (self.requests.get(node), &self.direct) {
-            (Some(request), _) => request.abort(),
-            (None, Some(direct)) => direct.abort(node),
-            (None, None) => {
-                self.shared.commands.iter().for_each(|commands| commands.abort(node, Purpose::Fault))
-            }
+        match self.requests.get(node) {
+            Some(request) => request.abort(),
+            None => self.shared.commands.iter().for_each(|commands| commands.abort(node, Purpose::Fault)),
         }
     }
 

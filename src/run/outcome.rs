@@ -7,7 +7,7 @@ use reports::results::Failure;
 
 /// The outcome of a run apart from its history.
 #[derive(Debug, Default)]
-pub(super) struct Outcome {
+pub(crate) struct Outcome {
     pub load: Option<LoadStats>,
     pub load_took: Duration,
     pub failures: Vec<Failure>,

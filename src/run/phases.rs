@@ -14,6 +14,7 @@ use tokio::task;
 
 use super::commands::Commands;
 use super::context::RunContext;
+use super::events::Events;
 use super::folder::Folder;
 use super::limits::LimitWatch;
 use super::live::LiveJudge;
@@ -23,14 +24,13 @@ use super::operator::RealOperator;
 use super::options::Options;
 use super::outcome::Outcome;
 use super::stage::{self, Stage, WATCH_POLL};
-use super::system::{Events, SetupError, System, WARDEN_LOST, exit_of, note_error};
+use super::system::{SetupError, System};
 use super::undeclared::Undeclared;
 use super::world::RealWorld;
 use super::{bypass, first_messages, libraries, programs, requests, setup};
 use crate::output::disk;
 use crate::runner::allowance::memory_left;
 use clients::load::{self, LoadClock, LoadSpeed, LoadStats, Plan, StatusWatch, Subscribers};
-use cluster::NodeEvent;
 use histories::history::Phase;
 use histories::history::nemesis::Event;
 use loads::Replica;
@@ -118,22 +118,31 @@ impl<'a> Running<'a> {
     ) -> io::Result<Self> {
         let (workload, options, _) = run;
         outcome.notes.append(&mut system.notes);
-        // From now on a thread of their own receives them.
-        let events = std::mem::replace(&mut system.events, mpsc::channel().1);
-        let System { shared, runtime, nodes, plan, .. } = &system;
+        // It must not hold `shared`: the events end when that is dropped.
+        let (bypasses, addresses) =
+            (Arc::clone(&system.shared.bypasses), system.shared.network.address_map());
+        let events = system.events.take(Box::new(move |node, address, datagrams| {
+            addresses
+                .bypassed_peer(node, address, datagrams)
+                .into_iter()
+                .for_each(|to| bypasses.add(node, to));
+        }));
+        let System { shared, runtime, plan, .. } = &system;
+        let nodes =
+            Vec::from_iter(shared.plan.first_nodes().iter().map(|id| (id.clone(), shared.cluster.pid(id))));
         if workload.cluster.syncs_setup {
             shared.machines.checkpoint();
         }
-        shared.remote.iter().for_each(|remote| remote.begin());
+        shared.backend.begin();
         shared.phase(Phase::Main);
         let (outbox, inbox) = mpsc::channel();
         let world =
             RealWorld { shared: Arc::clone(shared), nodes: shared.plan.ids.clone(), nemesis: outbox.clone() };
-        let nemesis = Nemesis::new(world.clone(), workload.faults.clone(), nodes)
+        let nemesis = Nemesis::new(world.clone(), workload.faults.clone(), &nodes)
             .with_operator(Box::new(RealOperator::new(shared)), &workload.roster)
             .with_machines(Box::new(world));
         let lost = Arc::new(Mutex::new(None));
-        route(events, outbox.clone(), shared, Arc::clone(&lost))?;
+        route(events, outbox.clone(), Arc::clone(&lost))?;
         if let Err(error) = bypass::watch(shared, &shared.plan.ids) {
             outcome.notes.push(error.to_string());
         }
@@ -240,7 +249,7 @@ impl<'a> Running<'a> {
         let stage = self.stage();
         if stage.is_cut_short() || outcome.is_ended_early {
             // Such a cluster outlives the run, and so would its faults.
-            if stage.workload.runs_already() {
+            if !stage.shared.plan.offer.has(checks::Capability::OwnCluster) {
                 stage.shared.phase(Phase::Heal);
                 stage.heal().unwrap_or_else(|why| outcome.fail(why));
             }
@@ -356,7 +365,7 @@ fn shut_down(shared: Arc<RunContext>, runtime: Runtime, messages: MessageLog, ou
     for trouble in shared.network.link_problems() {
         outcome.fail(trouble.to_string());
     }
-    if let Some(Err(error)) = shared.commands.as_ref().map(Commands::shut_down) {
+    if let Some(Err(error)) = shared.commands.as_ref().map(|commands| commands.shut_down()) {
         outcome.fail(error);
     }
     if let Err(error) = shared.cluster.shutdown() {
@@ -379,7 +388,7 @@ fn shut_down(shared: Arc<RunContext>, runtime: Runtime, messages: MessageLog, ou
         }
         Err(error) => outcome.notes.push(format!("messages.csv could not be written: {error}")),
     }
-    shared.remote.iter().for_each(|remote| remote.end(&shared.recorder, outcome));
+    shared.backend.end(&shared.recorder, outcome);
     runtime.shutdown_timeout(Duration::from_millis(200));
     if let Err(error) = shared.recorder.finish() {
         outcome.full_disk = disk::is_full(&error).then(|| disk::sentence("the results", &error));
@@ -387,36 +396,16 @@ fn shut_down(shared: Arc<RunContext>, runtime: Runtime, messages: MessageLog, ou
     }
 }
 
-/// Handles events until the cluster is dropped: forwards exits to the nemesis, records errors that nodes print, and
-/// counts connections that bypass links. `lost` is set when the warden is lost.
-fn route(
-    events: Events,
-    nemesis: Sender<Message>,
-    shared: &RunContext,
-    lost: Arc<Mutex<Option<String>>>,
-) -> io::Result<()> {
-    // Must not hold `shared`: the events end when it is dropped.
-    let (bypasses, address_map) = (Arc::clone(&shared.bypasses), shared.network.address_map());
-    let recorder = Arc::clone(&shared.recorder);
+/// Tells the nemesis of each exit until the cluster is dropped. `lost` is set when the warden is.
+fn route(events: Events, nemesis: Sender<Message>, lost: Arc<Mutex<Option<String>>>) -> io::Result<()> {
     let follow = move || {
-        for event in events {
-            match event {
-                NodeEvent::Exited { node, pid, status, log_tail, .. } => {
-                    // Fails once the nemesis has ended, when exits no longer matter.
-                    let _ = nemesis.send(Message::Exited(node, exit_of(pid, status, log_tail)));
-                }
-                NodeEvent::BypassesLink { node, address, datagrams } => {
-                    if let Some(reached) = address_map.bypassed_peer(&node, address, datagrams) {
-                        bypasses.add(&node, reached);
-                    }
-                }
-                NodeEvent::Logged { node, error } => note_error(&recorder, &node, &error),
-                NodeEvent::WardenLost { .. } => {
-                    let mut lost = lost.lock();
-                    lost.get_or_insert_with(|| WARDEN_LOST.to_owned());
-                }
+        while let Some(end) = events.next_end(Duration::MAX).transpose() {
+            match end {
+                // Fails once the nemesis has ended, when exits no longer matter.
+                Ok(end) => drop(nemesis.send(Message::Exited(end.node, end.exit))),
+                Err(why) => *lost.lock() = Some(why.to_owned()),
             }
         }
     };
-    std::thread::Builder::new().name("events".into()).spawn(follow).map(|_| ())
+    std::thread::Builder::new().name("events".into()).spawn(follow).map(drop)
 }

@@ -11,6 +11,7 @@ use regex::Regex;
 
 use super::assertions::files;
 use super::folder::Folder;
+use checks::Offer;
 use cluster::UNBUFFERED;
 use cluster::sandbox::Limits;
 use histories::history::{Durability, Harm, Maintenance};
@@ -23,16 +24,33 @@ use workload::{
 /// The address on which nodes listen that have no network of their own.
 pub(super) const SHARED_HOST: Ipv4Addr = Ipv4Addr::LOCALHOST;
 
-/// What the network has given the nodes. Templates need it, so the links exist before the plan.
+/// Where a node listens, and has its files.
+#[derive(Clone, Debug)]
+pub struct Site {
+    pub host: String,
+    /// Its first one.
+    pub port: u16,
+    /// The name of the machine on which it is started, and its directory there, unless that is this one.
+    pub machine: Option<String>,
+    pub directory: Option<PathBuf>,
+}
+
+impl Site {
+    pub fn new(host: impl ToString, port: u16) -> Self {
+        Self { host: host.to_string(), port, machine: None, directory: None }
+    }
+}
+
+type Link<'a> = &'a dyn Fn(&str, &str, u16) -> Result<(String, u16), String>;
+
+/// What the backend has given the nodes. Templates need it, so the links exist before the plan.
 pub struct Addresses<'a> {
-    /// The first port of each node.
-    pub ports: Vec<u16>,
+    pub sites: Vec<Site>,
     /// The id and address of each node that has a network of its own.
     pub hosts: Vec<(String, Ipv4Addr)>,
-    /// The directory of each node on its host; empty if they run here.
-    pub directories: Vec<PathBuf>,
+
     /// The address at which the first reaches this port of the second.
-    pub link: &'a dyn Fn(&str, &str, u16) -> Result<SocketAddr, String>,
+    pub link: Link<'a>,
 }
 
 /// All processes of a run, and how they are brought up.
@@ -41,8 +59,9 @@ pub struct ClusterPlan {
     /// The ids of `nodes`.
     pub ids: Vec<String>,
     pub nodes: Vec<NodePlan>,
-    /// The host and the port of each, if they run already. None is started then.
-    pub at: Vec<(String, u16)>,
+    pub sites: Vec<Site>,
+    /// What the run can do and see.
+    pub offer: Offer,
     /// How many of them, from the first on, may get clients.
     pub with_clients: usize,
     /// What is needed to render a node's templates again, if that or a command of the user may be asked for.
@@ -190,18 +209,16 @@ impl ClusterPlan {
         let (cluster, roster) = (&workload.cluster, &workload.roster);
         let (mut nodes, mut all_facts) = (Vec::new(), Vec::new());
         for (place, dir) in directories(workload, folder).into_iter().enumerate() {
-            let (id, port) = (&roster[place], addresses.ports[place]);
-            let host = addresses.hosts.iter().find(|(own, _)| own == id).map_or(SHARED_HOST, |own| own.1);
+            let (id, Site { host, port, directory: there, .. }) =
+                (&roster[place], addresses.sites[place].clone());
             let (peers, links) = peers(workload, id, roster, addresses)?;
             let ports = workload.layout().spec_of(place).0.further_ports(port).collect();
-            let host = cluster.at.get(place).map_or_else(|| host.to_string(), |(host, _)| host.clone());
-            let facts = NodeFacts { host, port, ports, dir, peers };
-            let (here, there) = (facts.dir.clone(), addresses.directories.get(place));
-            let facts = NodeFacts { dir: there.unwrap_or(&here).clone(), ..facts };
+            let facts =
+                NodeFacts { host, port, ports, dir: there.clone().unwrap_or_else(|| dir.clone()), peers };
             let mut node = node(workload, folder, place, &facts, links)?;
             // Templates name the directory on the host, which is a copy of the one here.
             if there.is_some() {
-                (node.process.dir, node.process.cwd) = (here.clone(), here);
+                (node.process.dir, node.process.cwd) = (dir.clone(), dir);
             }
             nodes.push(node);
             all_facts.push(facts);
@@ -226,7 +243,8 @@ impl ClusterPlan {
         }
         Ok(Self {
             ids: roster.nodes.clone(),
-            at: cluster.at.clone(),
+            sites: addresses.sites.clone(),
+            offer: workload.offer(),
             with_clients: roster.with_clients,
             later: needs_operator(workload).then(|| (workload.clone(), all_facts)),
             nodes,
@@ -264,11 +282,10 @@ fn declared_parent(workload: &Workload) -> Option<PathBuf> {
     workload.cluster.dir.as_ref().map(|dir| std::path::absolute(dir).unwrap_or_else(|_| dir.clone()))
 }
 
-/// The first port of the node in `place`, and its further ones. A node behind the router has none, and no
-/// link leads to one that runs already.
+/// The first port of the node in `place`, and its further ones. A node behind the router has none.
 pub(super) fn all_ports(workload: &Workload, place: usize, first: u16) -> Vec<u16> {
     let further = workload.layout().spec_of(place).0.further_ports(first).map(|(_, port)| port);
-    let is_linked = workload.client.maelstrom.is_none() && !workload.runs_already();
+    let is_linked = workload.client.maelstrom.is_none();
     [first].into_iter().chain(further).filter(|_| is_linked).collect()
 }
 
@@ -280,29 +297,25 @@ fn peers(
     addresses: &Addresses<'_>,
 ) -> Result<(Vec<PeerFacts>, Vec<SocketAddr>), String> {
     let (mut peers, mut links) = (Vec::new(), Vec::new());
-    for (place, (id, first)) in
-        ids.iter().zip(&addresses.ports).enumerate().filter(|(_, (id, _))| *id != from)
+    for (place, (id, Site { port: first, .. })) in
+        ids.iter().zip(&addresses.sites).enumerate().filter(|(_, (id, _))| *id != from)
     {
-        if let Some((host, port)) = workload.cluster.at.get(place).cloned() {
-            let ports = workload.cluster.further_ports(port).collect();
-            peers.push(PeerFacts { id: id.clone(), host, port, ports });
-            continue;
-        }
         let link = |port| match workload.client.maelstrom {
-            Some(_) => Ok(SocketAddr::from((SHARED_HOST, 0))),
+            Some(_) => Ok((SHARED_HOST.to_string(), 0)),
             None => (addresses.link)(from, id, port),
         };
         for port in all_ports(workload, place, *first) {
-            links.push(link(port)?);
+            let (host, port) = link(port)?;
+            links.extend(host.parse().map(|host| SocketAddr::new(host, port)));
         }
         let ports = workload
             .layout()
             .spec_of(place)
             .0
             .further_ports(*first)
-            .map(|(name, port)| Ok((name, link(port)?.port())));
-        let (ports, main) = (ports.collect::<Result<_, String>>()?, link(*first)?);
-        peers.push(PeerFacts { id: id.clone(), host: main.ip().to_string(), port: main.port(), ports });
+            .map(|(name, port)| Ok((name, link(port)?.1)));
+        let (ports, (host, port)) = (ports.collect::<Result<_, String>>()?, link(*first)?);
+        peers.push(PeerFacts { id: id.clone(), host, port, ports });
     }
     Ok((peers, links))
 }

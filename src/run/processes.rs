@@ -4,11 +4,12 @@ use std::borrow::Cow;
 use std::io;
 use std::path::PathBuf;
 use std::sync::Arc;
-use std::sync::mpsc::{self, Sender};
+use std::sync::mpsc::Sender;
 
 use parking_lot::Mutex;
 
 use super::assertions::{AssertionWatch, files, notes_on_unread};
+use super::backend::Backend;
 use super::commands::{self, Commands};
 use super::folder::Folder;
 use super::jail::{Hosts, jail};
@@ -16,7 +17,6 @@ use super::libraries::LibraryConsole;
 use super::machines::{NodeMachines, note_on_reboots};
 use super::options::Options;
 use super::plan::{ClusterPlan, NodePlan, ProcessPlan};
-use super::remote::Remote;
 use super::system::SetupError;
 use super::{guest, provision, steps, wipe};
 use clients::client::Console;
@@ -35,7 +35,7 @@ pub(super) struct Surroundings<'a> {
     pub options: &'a Options,
     pub folder: &'a Folder,
     pub network: &'a Network,
-    pub remote: Option<&'a Remote>,
+    pub backend: &'a Arc<dyn Backend>,
     pub recorder: &'a Arc<Recorder>,
     pub assertions: &'a Arc<AssertionWatch>,
 }
@@ -84,22 +84,15 @@ impl Surroundings<'_> {
         self.folder.nodes().join(format!("{name}.log"))
     }
 
-    pub fn launch(&self, specs: Vec<NodeSpec>, events: Sender<NodeEvent>) -> Result<Cluster, SetupError> {
-        let launch = Launch { run_id: self.name.to_owned(), epoch: self.recorder.clock(), program: None };
-        // What runs beside a node has its directory. A client program has another, and stays here.
-        let host = |spec: &NodeSpec| {
-            let node = self.plan.nodes.iter().find(|node| node.process.cwd == spec.cwd)?;
-            Some((spec.id.clone(), Arc::clone(self.remote?.session(&node.process.id)?)))
-        };
-        Cluster::launch_on(specs.iter().filter_map(host).collect(), launch, specs, events)
-            .map_err(SetupError::harness)
+    pub fn launch(&self) -> Launch {
+        Launch { run_id: self.name.to_owned(), epoch: self.recorder.clock(), program: None }
     }
 }
 
 /// The nodes and the steps of the setup, ready to be started.
 pub(super) struct Nodes {
     pub cluster: Cluster,
-    pub commands: Option<Commands>,
+    pub commands: Option<Box<dyn Commands>>,
     pub machines: NodeMachines,
     pub hosts: Hosts,
     /// Notes for the report.
@@ -112,9 +105,7 @@ pub(super) fn prepare(
     events: Sender<NodeEvent>,
 ) -> Result<Nodes, SetupError> {
     let (plan, mut hosts, mut specs) = (around.plan, Hosts::default(), Vec::new());
-    if !plan.at.is_empty() {
-        return without_nodes(around, events);
-    }
+
     for (place, node) in plan.nodes.iter().enumerate() {
         if node.may_be_wiped {
             wipe::refuse_if_unsafe(&node.process).map_err(SetupError::harness)?;
@@ -137,7 +128,7 @@ pub(super) fn prepare(
             ..spec
         });
     }
-    around.remote.iter().try_for_each(|remote| remote.furnish(&plan.nodes)).map_err(SetupError::harness)?;
+    let mut notes = around.backend.furnish(&plan.nodes).map_err(SetupError::harness)?;
     // Before the nodes get their tracers: steps are not traced.
     let beside = specs.iter().map(|spec| around.asserting(&files::commands(&spec.id), spec.clone()));
     let beside = beside.collect::<Result<Vec<_>, _>>()?;
@@ -150,42 +141,25 @@ pub(super) fn prepare(
     });
     let mut all: Vec<NodeSpec> = steps.collect();
     let commands = plan.later.as_ref().map(|_| commands::specs(&beside, &specs, |name| around.log(name)));
-    // Nobody listens for their events: their ends are asked for.
-    let commands = commands
-        .map(|specs| {
-            let logs = specs.iter().map(|spec| spec.log_path.clone()).collect();
-            around.launch(specs, mpsc::channel().0).map(|cluster| Commands::new(cluster, logs))
-        })
-        .transpose()?;
+    let commands = commands.map(|specs| around.backend.commands(around.launch(), specs, &plan.nodes));
+    let commands = commands.transpose().map_err(SetupError::harness)?;
     for spec in &mut specs {
         around.assertions.announce(&spec.id, &spec.jail, &mut spec.env).map_err(SetupError::Folder)?;
     }
-    let mut machines =
-        NodeMachines::prepare(&plan.nodes, &mut specs, around.folder).map_err(SetupError::harness)?;
-    machines.place_on(|node| around.remote?.session(node).cloned());
+    let machines = NodeMachines::prepare(plan, &mut specs, around.folder, around.backend)
+        .map_err(SetupError::harness)?;
     let mut shared: Vec<_> = plan.nodes.iter().map(|node| node.process.confinement.shared.clone()).collect();
     shared.dedup();
-    let mut notes = hosts.notes(&shared.concat());
+    notes.extend(hosts.notes(&shared.concat()));
     notes.extend(note_on_reboots(plan, &specs));
     notes.extend(notes_on_unread(&plan.nodes));
     all.extend(specs);
-    let cluster = around.launch(all, events)?;
+    let cluster =
+        around.backend.launch(around.launch(), all, &plan.nodes, events).map_err(SetupError::harness)?;
     for node in plan.nodes.iter().filter(|node| !node.forbid_in_log.is_empty()) {
         forbid_in_log(node, &cluster, around.recorder);
     }
     Ok(Nodes { cluster, commands, machines, hosts, notes })
-}
-
-/// For a cluster that already runs: only the directories, in which the user's commands run.
-fn without_nodes(around: &Surroundings<'_>, events: Sender<NodeEvent>) -> Result<Nodes, SetupError> {
-    around.plan.nodes.iter().try_for_each(|node| fill_directory(node, around.options))?;
-    Ok(Nodes {
-        cluster: around.launch(Vec::new(), events)?,
-        commands: None,
-        machines: NodeMachines::prepare(&[], &mut [], around.folder).map_err(SetupError::harness)?,
-        hosts: Hosts::default(),
-        notes: Vec::new(),
-    })
 }
 
 /// `spec` with this machine's files and variables, if it has an image. It keeps its network, which is the first of its namespaces.

@@ -44,16 +44,16 @@ pub(super) fn prepare(
     let spec = |number| NodeSpec { id: name(number), log_path: around.log(&name(number)), ..common.clone() };
     let specs = (0..program.count).map(|number| around.asserting(&files::client(number), spec(number)));
     // The end of a process shows in its pipes, so nobody listens for events.
-    let cluster = around.launch(specs.collect::<Result<_, _>>()?, mpsc::channel().0);
+    let cluster = Cluster::launch(around.launch(), specs.collect::<Result<_, _>>()?, mpsc::channel().0);
     let links = around
         .plan
         .replicas()
         .iter()
-        .filter(|_| around.plan.at.is_empty() && around.remote.is_none())
+        .filter(|_| around.plan.offer.has(checks::Capability::Messages))
         .map(|id| around.network.meter(CLIENTS, id).map_err(SetupError::harness));
     let links = links.collect::<Result<_, _>>()?;
     let launcher = Arc::new(ClusterLauncher {
-        cluster: cluster?,
+        cluster: cluster.map_err(SetupError::harness)?,
         assertions: Arc::downgrade(around.assertions),
         links,
         _hosts: hosts,
@@ -127,7 +127,7 @@ struct ClusterLauncher {
     cluster: Cluster,
     /// Weak, as the watch must end before any process does.
     assertions: Weak<AssertionWatch>,
-    /// From the clients to each node; none to a cluster that already runs.
+    /// From the clients to each node; none if messages do not pass through the harness.
     links: Vec<LinkMeter>,
     /// The private files; dropped after the processes.
     _hosts: Hosts,

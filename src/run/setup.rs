@@ -1,6 +1,5 @@
 //! Starting the system of a workload: ports and links, then the plan, and from it processes and readiness.
 
-use std::net::SocketAddr;
 use std::path::PathBuf;
 use std::sync::{Arc, mpsc};
 use std::time::Duration;
@@ -8,37 +7,37 @@ use std::time::Duration;
 use tokio::runtime::Handle;
 
 use super::assertions::AssertionWatch;
-use super::bring_up::{StartedNodes, bring_up};
+use super::bring_up::bring_up;
 use super::commands::Situations;
 use super::context::{Readiness, RunContext};
+use super::events::Events;
 use super::folder::Folder;
 use super::limits::LimitWatch;
 use super::messages::MessageLog;
 use super::options::Options;
 use super::outages::Outages;
-use super::plan::{Addresses, ClusterPlan, SHARED_HOST, all_ports, directories};
+use super::plan::{Addresses, ClusterPlan, directories};
 use super::processes::{self, Nodes, Surroundings};
-use super::remote::{self, Remote};
 use super::routed::Routing;
 use super::suspended::SuspensionWatch;
 pub use super::system::{SetupError, System};
 use super::undeclared::{Undeclared, forget_files};
-use super::{at, earlier_data, elect, libraries, operator, programs, starved};
+use super::{at, backend, earlier_data, elect, libraries, operator, programs, starved};
+use checks::Capability;
 use clients::client::program::{Library, Programs};
-use clients::client::{Address, Console, NodeRoute, Protocol, Transport};
+use clients::client::{Console, NodeRoute, Protocol, Transport};
 use clients::load::{Live, Plan, Targets};
 use clients::traffic::TrafficLog;
 use cluster::files;
-use cluster::ports::{self, PortBlock};
+use cluster::ports::PortBlock;
 use histories::history::nemesis::{Declared, Event, Run};
 use histories::history::recorder::Recorder;
 use histories::history::{Contract, Phase};
 use network::machine::{self, Machine};
-use network::{Addressing, Endpoint, LinkProblem, Network};
+use network::{Addressing, LinkProblem};
 use reports::progress::{Progress, RunEvent};
 use reports::results::Failure;
-use workload::fault::CLIENTS;
-use workload::{Workload, authority};
+use workload::Workload;
 
 /// Starts the system. On failure, all started processes have been ended.
 ///
@@ -54,7 +53,7 @@ pub fn system(workload: &Workload, options: &Options, folder: &Folder) -> Result
     recorder.nemesis(None, &Event::Phase(Phase::Setup));
     let mut notes = Vec::new();
     let machines = match workload.cluster.host_network {
-        _ if workload.has_hosts() => None,
+        _ if !workload.offer().has(Capability::Sandbox) => None,
         true => {
             notes.push(
                 "the nodes shared this machine's network, as the workload says: they could reach each other past the links, and \
@@ -89,12 +88,10 @@ pub fn system(workload: &Workload, options: &Options, folder: &Folder) -> Result
             system.notes.push(format!("{sentence}; the nodes were started anew, with links to it"));
         }
         // It is the reason if a node did not become ready, and would make a correct one fail later.
-        if let Some(why) =
-            system.shared.remote.as_ref().and_then(|remote| remote.obstacle().or_else(|| remote.lost()))
-        {
+        if let Some(why) = system.shared.backend.obstacle().or_else(|| system.shared.backend.lost()) {
             return Err(SetupError::harness(why));
         }
-        let StartedNodes { nodes, notes: brought_up } = match up {
+        let brought_up = match up {
             Ok(up) => up,
             // If a node was stopped by a limit, that is why it did not become ready.
             Err(mut error) => {
@@ -118,7 +115,7 @@ pub fn system(workload: &Workload, options: &Options, folder: &Folder) -> Result
             }
         };
         let notes = [notes.as_slice(), &system.notes, &brought_up].concat();
-        Ok(System { nodes, notes, ..system })
+        Ok(System { notes, ..system })
     };
     let watched = |mut system| {
         programs::start(&system, options).map_err(SetupError::System)?;
@@ -126,10 +123,7 @@ pub fn system(workload: &Workload, options: &Options, folder: &Folder) -> Result
         let left = system.runtime.block_on(earlier_data::left_on_hosts(&system, workload));
         left.map_or(Ok(system), |why| Err(SetupError::harness(why)))
     };
-    if workload.runs_already() {
-        let system = assemble(workload, options, folder, &recorder, (Addressing::Ports, None))?;
-        return at::joined(system).and_then(watched);
-    }
+
     let system = attempt(Addressing::default())?;
     let conflict = |trouble: &LinkProblem| matches!(trouble, LinkProblem::WildcardConflict { .. });
     let Some(trouble) = system.shared.network.link_problems().into_iter().find(conflict) else {
@@ -155,12 +149,8 @@ fn abandon(system: System) -> Result<(), SetupError> {
 /// # Errors
 /// When a resource of the harness is not available.
 pub fn unstarted(workload: &Workload, options: &Options, folder: &Folder) -> Result<System, SetupError> {
-    if workload.has_hosts() {
-        return Err(SetupError::harness(remote::ONLY_RUNS));
-    }
     let recorder = Recorder::create(folder.history()).map_err(SetupError::Folder)?;
-    let own = !workload.cluster.host_network;
-    let machines = own.then(|| machine::build(networks(workload)).ok()).flatten();
+    let machines = workload.has_networks().then(|| machine::build(networks(workload)).ok()).flatten();
     // Links on other ports never conflict with the addresses on which the nodes listen.
     let addressing = if machines.is_some() { Addressing::default() } else { Addressing::Ports };
     let system = assemble(workload, options, folder, &recorder, (addressing, machines))?;
@@ -173,89 +163,35 @@ fn networks(workload: &Workload) -> usize {
     workload.roster.len() + usize::from(workload.client.program.is_some())
 }
 
-/// What lets the harness create a network for each node, where that is commonly forbidden.
-const HOW_TO_ALLOW_NETWORKS: &str = if cfg!(target_os = "linux") {
-    "On Ubuntu 24.04 and on GitHub's runners, allow it with `sudo sysctl kernel.apparmor_restrict_unprivileged_userns=0`. In \
-     Docker, start the container with `--security-opt seccomp=unconfined --security-opt apparmor=unconfined`. See docs/ci.md"
-} else {
-    "Only Linux has network namespaces"
-};
-
 /// Everything but the nodes' processes: ports, links, directories, clients.
 fn assemble(
     workload: &Workload,
     options: &Options,
     folder: &Folder,
     recorder: &Arc<Recorder>,
-    (addressing, machines): (Addressing, Option<Vec<Machine>>),
+    networks: (Addressing, Option<Vec<Machine>>),
 ) -> Result<System, SetupError> {
     let suspensions = SuspensionWatch::start(Arc::clone(recorder)).map_err(SetupError::harness)?;
-    let (ids, layout) = (&workload.roster.nodes, workload.layout());
-    let count = u16::try_from(ids.len()).map_err(SetupError::harness)?;
-    let offsets: Vec<u16> = workload.cluster.ports.iter().map(|(_, offset)| *offset).collect();
-    let remote = Remote::connect(workload, options, folder, recorder).map_err(SetupError::harness)?;
-    let ports = match machines {
-        _ if workload.runs_already() => {
-            PortBlock::unshared(workload.cluster.at.iter().map(|(_, port)| *port).collect())
-        }
-        Some(_) => PortBlock::unshared((0..ids.len()).map(|place| layout.own_port(place)).collect()),
-        None if remote.is_some() => PortBlock::unshared(remote.iter().flat_map(Remote::ports).collect()),
-        None if workload.containers().next().is_some() => {
-            let why = format!(
-                "images need namespaces for each node, which are not supported here. {HOW_TO_ALLOW_NETWORKS}"
-            );
-            return Err(SetupError::harness(why));
-        }
-        None if !workload.groups.is_empty() || layout.of_nodes().any(|spec| !spec.fixed_ports.is_empty()) => {
-            let why = format!(
-                "groups, and ports that are numbers, need a network for each node, which is not supported here. {HOW_TO_ALLOW_NETWORKS}"
-            );
-            return Err(SetupError::harness(why));
-        }
-        None if workload.cluster.same_port || !workload.cluster.own_ports.is_empty() => {
-            let why = format!(
-                "same-port and a list of ports need a network for each node, which is not supported here. {HOW_TO_ALLOW_NETWORKS}"
-            );
-            return Err(SetupError::harness(why));
-        }
-        None => ports::allocate_with(count, workload.cluster.port, &offsets).map_err(SetupError::harness)?,
-    };
+    let (ids, offer) = (&workload.roster.nodes, workload.offer());
     check_open_files_limit(workload)?;
+    let (backend, ports, network) =
+        backend::open((workload, options, folder), recorder, networks).map_err(SetupError::harness)?;
     let runtime = tokio::runtime::Builder::new_multi_thread()
         .worker_threads(2)
         .thread_name("clients")
         .enable_all()
         .build()
         .map_err(SetupError::harness)?;
-    let routed = workload.client.maelstrom.as_ref().map(|maelstrom| maelstrom.latency);
-    let endpoint = |(place, port): (usize, u16)| Endpoint {
-        id: ids[place].clone(),
-        // No link leads to a host.
-        ports: if remote.is_some() { Vec::new() } else { all_ports(workload, place, port) },
-    };
-    let mut endpoints: Vec<_> = ports.ports().enumerate().map(endpoint).collect();
-    endpoints.extend(
-        workload.client.program.iter().map(|_| Endpoint { id: CLIENTS.to_owned(), ports: Vec::new() }),
-    );
-    let network_options =
-        network::Options { seed: workload.seed, machines, addressing, routed, ..network::Options::default() };
-    let network = Network::start(&endpoints, &network_options).map_err(SetupError::harness)?;
+
     let load = Plan::new(&workload.load, workload.seed, workload.roster.with_clients);
-    let load = if workload.runs_already() { load.with_prefix(&at::fresh_prefix()) } else { load };
+    let load = if offer.has(Capability::OwnCluster) { load } else { load.with_prefix(&at::fresh_prefix()) };
     let load = Arc::new(load.with_status_probes(workload.client.probe.is_some()));
     // A command may name one by a relative path, which is made absolute only if it exists.
     directories(workload, folder).iter().try_for_each(std::fs::create_dir_all).map_err(SetupError::Folder)?;
     let addresses = Addresses {
-        ports: ports.ports().collect(),
-        hosts: match &remote {
-            Some(remote) => remote.own_addresses(),
-            None => ids.iter().filter_map(|id| Some((id.clone(), network.machine(id)?.address))).collect(),
-        },
-        directories: remote.iter().flat_map(Remote::directories).collect(),
-        link: &|from, to, port| match &remote {
-            Some(remote) => remote.address(from, to, port),
-            None => network.address(from, to, port).map_err(|error| error.to_string()),
-        },
+        sites: backend.sites(),
+        hosts: ids.iter().filter_map(|id| Some((id.clone(), network.machine(id)?.address))).collect(),
+        link: &|from, to, port| backend.address(from, to, port),
     };
     let plan = ClusterPlan::resolve(workload, folder, &addresses).map_err(SetupError::harness)?;
     let assertions = Arc::new(AssertionWatch::start(&plan, folder, recorder).map_err(SetupError::Folder)?);
@@ -266,7 +202,7 @@ fn assemble(
         options,
         folder,
         network: &network,
-        remote: remote.as_ref(),
+        backend: &backend,
         recorder,
     };
     let protocol = protocol(workload)?;
@@ -276,16 +212,18 @@ fn assemble(
     let routing = routing.map_err(SetupError::Folder)?;
     let targets =
         targets(workload, protocol, &around, &ports, (programs.as_ref(), routing.as_ref()), runtime.handle());
-    if workload.runs_already() {
+    if !offer.has(Capability::OwnCluster) {
         targets.keep_to(load.prefixed(""));
     }
     let main = workload.load.duration;
     let progress = Progress::new(options.progress, counters(targets.live()), main, recorder.clock());
-    if !workload.runs_already() {
+    if offer.has(Capability::Processes) {
         progress.event(&RunEvent::Phase(Phase::Setup));
     }
     let (outbox, events) = mpsc::channel();
     let Nodes { cluster, commands, machines, hosts, notes } = processes::prepare(&around, &targets, outbox)?;
+    // From empty records of the links, checks would conclude that the nodes sent each other nothing.
+    let record = |path| if offer.has(Capability::Messages) { path } else { PathBuf::from("/dev/null") };
     let shared = Arc::new(RunContext {
         situations: Situations::of(&plan),
         plan,
@@ -297,13 +235,13 @@ fn assemble(
         programs,
         routing,
         network,
-        remote,
+        backend,
         recorder: Arc::clone(recorder),
         readiness: Readiness::default(),
         unready: Default::default(),
         outages: Outages::default(),
         bypasses: Arc::default(),
-        traffic: TrafficLog::create(&folder.sent()).map_err(SetupError::Folder)?,
+        traffic: TrafficLog::create(&record(folder.sent())).map_err(SetupError::Folder)?,
         progress,
         targets,
         clients: workload.load.clients,
@@ -311,14 +249,13 @@ fn assemble(
         ready_within: workload.cluster.ready_within,
         interrupt: options.interrupt.clone(),
     });
-    let messages = MessageLog::start(&shared, &folder.messages()).map_err(SetupError::Folder)?;
+    let messages = MessageLog::start(&shared, &record(folder.messages())).map_err(SetupError::Folder)?;
     let waits = runtime.spawn(starved::watch(Arc::clone(&shared), ids.clone()));
     let limits = LimitWatch::start(&shared).map_err(SetupError::harness)?;
     Ok(System {
         shared,
-        events,
+        events: Events::new(events, recorder),
         runtime,
-        nodes: Vec::new(),
         plan: load,
         ports,
         watch: None,
@@ -419,7 +356,7 @@ pub(super) fn record_contract(
         workload.client.maelstrom.as_ref().map(|spec| spec.goals).filter(|it| *it != Default::default());
     declared.maelstrom = workload.client.maelstrom.as_ref().map(|spec| spec.dialect.name().to_owned());
     declared.crash_state = is_crash_state;
-    declared.ran_already = workload.runs_already();
+    declared.ran_already = !workload.offer().has(Capability::Processes);
     declared.reads_to_the_end = true;
     declared.messages = workload.load.messages;
     if !is_crash_state {
@@ -460,7 +397,7 @@ fn targets(
     runtime: &Handle,
 ) -> Arc<Targets> {
     let Workload { client, load, .. } = workload;
-    let Surroundings { plan, network, recorder, .. } = *around;
+    let Surroundings { plan, backend, recorder, .. } = *around;
     let way = |(place, (id, port)): (usize, (&String, u16))| {
         if let Some(programs) = programs.cloned() {
             return (id.clone(), NodeRoute::Program { programs, place, port });
@@ -473,20 +410,12 @@ fn targets(
         if let Some(routing) = routing {
             return (id.clone(), NodeRoute::Routed(Arc::clone(&routing.nodes), place));
         }
-        if let Some((host, _)) = plan.at.get(place) {
-            return (id.clone(), NodeRoute::Net(Address::named(&authority(host, port), port)));
-        }
+
         let way = match protocol.transport() {
             Transport::Stdio => {
                 NodeRoute::Console(Console::new(id, Arc::clone(&protocol), Arc::clone(recorder)))
             }
-            Transport::Http | Transport::Grpc | Transport::Line => match network.machine(id) {
-                Some(machine) => NodeRoute::Net(Address::inside(machine, port)),
-                None => {
-                    let on_host = around.remote.and_then(|remote| remote.address(CLIENTS, id, port).ok());
-                    NodeRoute::from(on_host.unwrap_or(SocketAddr::from((SHARED_HOST, port))))
-                }
-            },
+            Transport::Http | Transport::Grpc | Transport::Line => backend.route(id, port),
         };
         (id.clone(), way)
     };

@@ -17,6 +17,7 @@ use super::folder::Folder;
 use super::options::Options;
 use super::settle::{LastLook, written_keys};
 use super::time_limit::CpuAwareTimeout;
+use checks::Capability;
 use clients::load::{Extent, LoadSpeed, Plan, Prober, Subscribers};
 use histories::history::Phase;
 use loads::Replica;
@@ -66,14 +67,12 @@ impl Stage<'_> {
 
     /// Whether the process that supervises the nodes was killed, or a host is lost.
     pub(super) fn is_lost(&self) -> bool {
-        self.lost.lock().is_some()
-            || self.shared.remote.as_ref().is_some_and(|remote| remote.lost().is_some())
+        self.lost.lock().is_some() || self.shared.backend.lost().is_some()
     }
 
     /// Waits until the connections between hosts have recovered from the faults: only then are these over.
     fn await_connections(&self) {
-        let filters = self.shared.remote.as_ref().and_then(|remote| remote.filters());
-        while filters.is_some_and(|filters| filters.is_backing_off()) && !self.is_cut_short() {
+        while self.shared.backend.is_backing_off() && !self.is_cut_short() {
             std::thread::sleep(WATCH_POLL);
         }
     }
@@ -83,7 +82,7 @@ impl Stage<'_> {
         let (done, healed) = mpsc::channel();
         let heal_by = Instant::now() + HEAL_WITHIN;
         // Commands have time limits of their own.
-        let has_nodes = !self.workload.runs_already();
+        let has_nodes = self.shared.plan.offer.has(Capability::Processes);
         let _ = self.nemesis.send(Message::Heal(done));
         loop {
             match healed.recv_timeout(WATCH_POLL) {
@@ -153,7 +152,7 @@ impl Stage<'_> {
         shared.phase(Phase::Heal);
         self.heal()?;
         self.await_connections();
-        if self.workload.runs_already() {
+        if !shared.plan.offer.has(Capability::Processes) {
             at::note_outages(shared, &self.workload.faults, self.epoch);
             at::await_nodes(shared, "after the load").map_err(|failure| failure.what)?;
         }

@@ -5,10 +5,10 @@
 use std::time::Duration;
 
 use super::assertions::files;
+use super::events::Ended;
 use super::options::Options;
-use super::system::{LOG_LINES, SetupError, System, WARDEN_LOST, note_error};
+use super::system::{LOG_LINES, SetupError, System};
 use super::time_limit::CpuAwareTimeout;
-use cluster::NodeEvent;
 use reports::results::Failure;
 
 /// How often the run checks whether it was interrupted.
@@ -36,25 +36,22 @@ pub fn carry_out(options: &Options, system: &System) -> Result<(), SetupError> {
         let within = system.shared.ready_within;
         let time_limit = CpuAwareTimeout::new(within, &system.shared, &plan.ids);
         while !options.interrupt.asked() {
-            match system.events.recv_timeout(POLL) {
-                Ok(NodeEvent::Exited { node, status, .. }) if node == name(number) => match status.code {
+            match system.events.next_end(POLL).map_err(|why| fail(why.to_owned()))? {
+                Some(Ended { node, status, .. }) if node == name(number) => match status.code {
                     Some(0) => break,
                     _ => return Err(fail(format!("{step} failed: {status}"))),
                 },
-                Ok(NodeEvent::Exited { node, status, .. }) => {
+                Some(Ended { node, status, .. }) => {
                     return Err(fail(format!("node {node} ended during {step}: {status}")));
                 }
-                Ok(NodeEvent::WardenLost { .. }) => return Err(fail(WARDEN_LOST.to_owned())),
-                Ok(NodeEvent::Logged { node, error }) => note_error(&system.shared.recorder, &node, &error),
-                Ok(NodeEvent::BypassesLink { .. }) => {}
-                Err(_) if time_limit.is_over() => {
+                None if time_limit.is_over() => {
                     let within = humantime::format_duration(within);
                     let longer = &plan.longer_ready_within;
                     return Err(fail(format!(
                         "{step} had not ended after {within}; to give it longer, {longer}"
                     )));
                 }
-                Err(_) => {}
+                None => {}
             }
         }
     }

@@ -2,23 +2,17 @@
 
 use std::io;
 use std::sync::Arc;
-use std::sync::mpsc::Receiver;
 
 use tokio::runtime::Runtime;
 use tokio::task::JoinHandle;
 
 use super::context::RunContext;
+use super::events::Events;
 use super::limits::LimitWatch;
 use super::messages::MessageLog;
 use clients::load::{Plan, StatusWatch};
 use cluster::ports::PortBlock;
-use cluster::{ExitStatus, LoggedError};
-use histories::history::nemesis::Event;
-use histories::history::recorder::Recorder;
 use reports::results::Failure;
-use workload::fault::world::Exit;
-
-pub(super) type Events = Receiver<cluster::NodeEvent>;
 
 /// A running system, and everything needed to operate it.
 pub struct System {
@@ -27,8 +21,6 @@ pub struct System {
     pub events: Events,
     /// Where clients and probes run.
     pub runtime: Runtime,
-    /// Each node and its pid.
-    pub nodes: Vec<(String, u32)>,
     /// The operations of the clients.
     pub plan: Arc<Plan>,
     /// Reserves the ports against other harness processes.
@@ -66,15 +58,3 @@ impl SetupError {
 
 /// How many of a node's last log lines a failure shows.
 pub(super) const LOG_LINES: usize = 15;
-
-pub(super) const WARDEN_LOST: &str = "the process that supervises the nodes (the warden) was killed";
-
-pub(super) fn exit_of(pid: u32, status: ExitStatus, log: Vec<String>) -> Exit {
-    Exit { pid, signal: status.signal, code: status.code, log }
-}
-
-/// Records an error that a node printed.
-pub(super) fn note_error(recorder: &Recorder, node: &str, error: &LoggedError) {
-    let LoggedError { at_s, text, place } = error.clone();
-    recorder.nemesis(Some(node), &Event::Logged { at_ms: (at_s * 1e3) as u64, text, place });
-}

@@ -35,7 +35,7 @@ pub(super) fn refuse_if_unsafe(ProcessPlan { dir, confinement, .. }: &ProcessPla
 
 /// What a node's folders held before its first start. It is kept in memory, where no node can change it; `cluster.copy` limits its size.
 #[derive(Debug)]
-pub(super) struct InitialFiles {
+pub(crate) struct InitialFiles {
     /// The node's own directory, and the folder that takes what it writes to other places.
     roots: [PathBuf; 2],
     /// With the bytes of a file, or the target of a link. A folder comes before its content.

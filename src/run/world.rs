@@ -12,14 +12,14 @@ use super::commands::Purpose;
 pub use super::context::{Readiness, RunContext};
 use super::introduce::introduce;
 use super::libraries;
-use super::remote::Filters;
 use super::time_limit::{CpuAwareTimeout, Idleness};
+use checks::Capability;
 use clients::load::Prober;
 use clients::traffic::Passage;
-use cluster::NodeState;
+use cluster::{Change, NodeState, Tracing};
 use histories::history::Maintenance;
 use histories::history::machine::{MachineEvidence, Seen};
-use histories::history::nemesis::{DatagramTotals, Edge, Event, FaultChange, LinkTotals};
+use histories::history::nemesis::{Edge, Event, FaultChange, LinkTotals};
 use network::LinkPolicy;
 use reports::progress::RunEvent;
 use workload::fault::files::Damage;
@@ -183,8 +183,7 @@ impl World for RealWorld {
             NodeSignal::Resume => Signal::SIGCONT,
         };
         let signals: Vec<_> = orders.iter().map(|(node, order)| (*node, signal(*order))).collect();
-        let send = || self.shared.cluster.signal_together(&signals);
-        let sent = self.shared.remote.as_ref().map_or_else(send, |remote| remote.promptly(send));
+        let sent = self.promptly(|shared| shared.cluster.signal_together(&signals));
         sent.into_iter().map(|sent| sent.ok().map(|evidence| evidence.pid)).collect()
     }
 
@@ -213,49 +212,19 @@ impl World for RealWorld {
     fn link(&mut self, from: &str, to: &str, impairments: &[Impairment]) {
         let policy = LinkPolicy::compose(impairments);
         self.shared.outages.note(&[from, to], !(policy.cut || policy.reset), Instant::now());
-        if let Some(filters) = self.filters() {
-            filters.set(from, to, policy);
-        } else if let Some(host) = self.shared.remote.as_ref().and_then(|remote| remote.session(to)) {
-            // The history would name a fault that did not happen.
-            host.give_up("it was not prepared for faults on links; this is a bug of the harness".to_owned());
-        } else if let Err(error) = self.shared.network.set(from, to, policy) {
-            self.shared.progress.event(&RunEvent::Warning(error.to_string()));
+        if let Err(why) = self.shared.backend.set_link(from, to, policy) {
+            self.shared.progress.event(&RunEvent::Warning(why));
         }
     }
 
     fn apply_links(&mut self) {
-        if let Some((remote, filters)) = self.shared.remote.as_ref().zip(self.filters()) {
-            remote.promptly(|| filters.apply());
-        }
+        self.promptly(|shared| shared.backend.apply_links());
     }
 
     fn link_totals(&self, from: &str, to: &str) -> LinkTotals {
-        if let Some(filters) = self.filters() {
-            return filters.totals(from, to);
-        }
-        let bypasses = self.shared.bypasses.seen(from, to);
-        let Ok(counters) = self.shared.network.counters(from, to) else {
-            return LinkTotals { bypasses, ..LinkTotals::default() };
-        };
         LinkTotals {
-            delivered_bytes: counters.bytes,
-            held_bytes: counters.held_bytes,
-            held_connections: counters.held_connections,
-            lost_connects: counters.lost_connects,
-            delayed_bytes: counters.delayed_bytes + counters.throttled_bytes,
-            reset_connections: counters.reset_connections,
-            bypasses,
-            datagrams: DatagramTotals {
-                delivered: counters.datagrams,
-                cut: counters.cut_datagrams,
-                delayed: counters.delayed_datagrams
-                    + counters.throttled_datagrams
-                    + counters.overflowed_datagrams,
-                dropped: counters.dropped_datagrams,
-                duplicated: counters.duplicated_datagrams,
-                reordered: counters.reordered_datagrams,
-                corrupted: counters.corrupted_datagrams,
-            },
+            bypasses: self.shared.bypasses.seen(from, to),
+            ..self.shared.backend.link_totals(from, to)
         }
     }
 
@@ -314,8 +283,15 @@ impl World for RealWorld {
 }
 
 impl RealWorld {
-    fn filters(&self) -> Option<&Filters> {
-        self.shared.remote.as_ref()?.filters()
+    /// Does what the history says has just happened.
+    fn promptly<T>(&self, work: impl FnOnce(&RunContext) -> T) -> T {
+        let (began, done) = (Instant::now(), work(&self.shared));
+        self.shared.backend.note_delay(began.elapsed());
+        done
+    }
+
+    fn change(&self, node: &str, change: Change) {
+        self.promptly(|shared| shared.machines.change(node, change));
     }
 
     fn tracer(&self, node: &str) -> Option<&Tracer> {
@@ -325,7 +301,7 @@ impl RealWorld {
 
 impl Machines for RealWorld {
     fn stall_syncs(&mut self, node: &str) {
-        self.tracer(node).into_iter().for_each(Tracer::stall_syncs);
+        self.change(node, Change::StallSyncs);
     }
 
     fn stall_at(&mut self, node: &str, at: &AtCall, fault: u64) {
@@ -345,7 +321,7 @@ impl Machines for RealWorld {
     }
 
     fn release_syncs(&mut self, node: &str) {
-        self.tracer(node).into_iter().for_each(Tracer::release_syncs);
+        self.change(node, Change::ReleaseSyncs);
     }
 
     fn lose_power(&mut self, node: &str, torn: Option<u64>) -> Result<Seen, String> {
@@ -375,18 +351,22 @@ impl Machines for RealWorld {
     }
 
     fn set_disk(&mut self, node: &str, disk: Disk) {
-        self.tracer(node).into_iter().for_each(|tracer| tracer.set_disk(disk));
+        self.change(node, Change::SetDisk(disk));
     }
 
     fn set_clock(&mut self, node: &str, skew: Skew) {
-        self.tracer(node).into_iter().for_each(|tracer| tracer.set_clock(skew));
+        self.change(node, Change::SetClock(skew));
     }
 
     fn counts(&self, node: &str) -> Counts {
-        self.tracer(node).map(Tracer::counts).unwrap_or_default()
+        self.shared.machines.tracing(node).map(Tracing::counts).unwrap_or_default()
     }
 
     fn neighbours(&self, node: &str) -> Vec<String> {
+        // Its peers then see its process end first, as may happen before a power loss too.
+        if !self.shared.plan.offer.has(Capability::Messages) {
+            return Vec::new();
+        }
         let clients = self.shared.programs.iter().map(|_| CLIENTS.to_owned());
         self.nodes.iter().filter(|other| *other != node).cloned().chain(clients).collect()
     }

@@ -2,6 +2,8 @@
 //!
 //! Control groups tell both the limit and the use. Slurm need not use them, and then only its variables tell the limit.
 
+use procfs_core::FromRead as _;
+use procfs_core::process::{Stat, StatM};
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
@@ -129,27 +131,24 @@ fn field(text: &str, name: &str) -> Option<u64> {
 impl JobUse {
     /// From proc_pid_stat(5) and proc_pid_statm(5). The time of a process that has ended counts for the one that waited for it.
     fn now() -> Self {
-        let numbers = |text: &str| -> Vec<u64> {
-            text.split_ascii_whitespace().map(|word| word.parse().unwrap_or(0)).collect()
-        };
-        let read = |pid: u64, file: &str| std::fs::read_to_string(format!("/proc/{pid}/{file}")).ok();
         let pids = std::fs::read_dir("/proc").into_iter().flatten().flatten();
-        let (mut children, mut ticks) = (BTreeMap::<u64, Vec<u64>>::new(), BTreeMap::new());
+        let (mut children, mut ticks) = (BTreeMap::<i32, Vec<i32>>::new(), BTreeMap::new());
         for pid in pids.filter_map(|entry| entry.file_name().to_str()?.parse().ok()) {
-            let stat = read(pid, "stat").and_then(|text| Some(numbers(text.rsplit_once(')')?.1)));
-            if let Some(stat) = stat.filter(|stat| stat.len() >= 15) {
-                children.entry(stat[1]).or_default().push(pid);
-                ticks.insert(pid, stat[11..15].iter().sum::<u64>());
+            if let Ok(stat) = Stat::from_file(format!("/proc/{pid}/stat")) {
+                children.entry(stat.ppid).or_default().push(pid);
+                ticks.insert(pid, (stat.utime + stat.stime).saturating_add_signed(stat.cutime + stat.cstime));
             }
         }
         // SAFETY: sysconf has no preconditions.
         let [page, per_s] =
             [libc::_SC_PAGESIZE, libc::_SC_CLK_TCK].map(|name| unsafe { libc::sysconf(name) });
-        let (mut left, mut all) = (vec![u64::from(std::process::id())], Self::default());
+        let (mut left, mut all) = (vec![std::process::id().cast_signed()], Self::default());
         while let Some(pid) = left.pop() {
             left.extend(children.remove(&pid).unwrap_or_default());
             all.cpu_s += ticks.get(&pid).map_or(0.0, |ticks| *ticks as f64 / per_s as f64);
-            if let [_, resident, of_files, ..] = numbers(&read(pid, "statm").unwrap_or_default())[..] {
+            if let Ok(StatM { resident, shared: of_files, .. }) =
+                StatM::from_file(format!("/proc/{pid}/statm"))
+            {
                 all.memory += resident.saturating_sub(of_files) * page.unsigned_abs();
             }
         }

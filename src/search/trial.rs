@@ -16,6 +16,7 @@ use crate::run::folder::{self, Folder};
 use crate::runner::host::HostWatch;
 use crate::runner::process::{self, RunEnd};
 use crate::runner::{self, Capacity, Stop, own_network};
+use checks::Capability;
 use reports::results::Results;
 use workload::PlainWorkload;
 
@@ -25,8 +26,8 @@ const SWEEP: &str =
 
 /// The place where trials run.
 pub struct Trials {
-    /// Whether nodes are isolated, as by `--isolation auto`.
-    pub isolates: bool,
+    /// Further flags of `harness run`.
+    pub flags: Vec<String>,
     jobs: Option<usize>,
     host: HostWatch,
     full_disk: OnceLock<String>,
@@ -81,7 +82,7 @@ impl Trials {
         let sweeper = sweeper.stdin(Stdio::piped()).stdout(Stdio::null()).stderr(Stdio::null()).spawn()?;
         let host = HostWatch::start(scratch.path());
         let (full_disk, results) = (OnceLock::new(), results.to_owned());
-        Ok(Trials { isolates: false, jobs, host, full_disk, results, scratch, _sweeper: Sweeper(sweeper) })
+        Ok(Trials { flags: Vec::new(), jobs, host, full_disk, results, scratch, _sweeper: Sweeper(sweeper) })
     }
 
     /// A folder that is removed in the end, also if this process is killed.
@@ -110,10 +111,13 @@ impl Trials {
         let has_fixed_ports = cluster("port").is_some_and(|port| port.as_integer() != Some(0));
         let is_on_host = cluster("host-network").and_then(toml::Value::as_bool) == Some(true);
         let shares = || {
-            ["dir", "cwd", "shared", "hosts"].into_iter().any(|key| cluster(key).is_some())
+            ["dir", "cwd", "shared"].into_iter().any(|key| cluster(key).is_some())
+                || !workload.offer().has(Capability::Sandbox)
                 || has_fixed_ports && (is_on_host || !own_network::is_available().unwrap_or(false))
         };
         match self.jobs {
+            // Each would meet the faults of the others.
+            _ if !workload.offer().has(Capability::OwnCluster) => Capacity::fixed(1),
             Some(jobs) => Capacity::fixed(jobs),
             None if shares() => Capacity::fixed(1),
             None => Capacity { most: runner::most_jobs(), by_load: Some(&self.host), are_alike: true },
@@ -160,11 +164,13 @@ impl Trials {
                 command.args(["--fail-fast", "--awaits", &serde_json::to_string(kind)?])
             }
         };
-        command.args(self.isolates.then_some("--isolation=auto"));
+        command.args(&self.flags);
         // A trial that fails is no failure of the CI job, and does not belong in its summary.
         command.env_remove("GITHUB_ACTIONS").stdout(File::create(&printed)?).stderr(File::create(&said)?);
-        // With a limit, one that does not end when it is asked to is killed.
-        let ended = process::run(&mut command, Some(Duration::MAX), stop)?;
+        // With a limit, one that does not end when it is asked to is killed. Its faults would then stay in a cluster that
+        // outlives it.
+        let limit = workload.offer().has(Capability::OwnCluster).then_some(Duration::MAX);
+        let ended = process::run(&mut command, limit, stop)?;
         if ended.end == RunEnd::Interrupted {
             return Err(io::Error::other("it was stopped"));
         }

@@ -381,7 +381,7 @@ fn only_the_final_members_have_to_agree_and_to_keep_running() {
     joined.events.retain(|(_, line)| !(line.contains("start") && line.contains("\"C\"")));
     let replaced = joined.start("C", 410).change("leave", "A", 500, STOPPED);
     assert_eq!(empty_at_c(replaced), Verdict::Invalid, "B has what A took, and C has to fetch it");
-    assert_eq!(left(AGREED).agree(&held).judged("quorum").verdict, Verdict::Unknown);
+    assert_eq!(left(AGREED).agree(&held).judged("elections").verdict, Verdict::Unknown);
 }
 
 #[test]

@@ -44,6 +44,7 @@ mod linear_oracle;
 mod loads;
 mod losses;
 mod machines;
+mod majorities;
 mod models;
 mod monotonic_copies;
 mod objects;

@@ -90,7 +90,7 @@ fn a_driver_that_chose_the_node_by_itself_has_no_node_blamed() {
     assert_eq!((violation.kind, violation.nodes.len()), ("lost", 0));
     let of_nodes =
         judge([("lww", CheckMode::Required)], &Run::prepared(&mut build.parse().into())).remove(0).2;
-    assert!(of_nodes.reason.unwrap().contains("which node performed each operation"));
+    assert!(of_nodes.reason.unwrap().contains("which node performs each operation"));
 }
 
 #[test]

@@ -79,7 +79,7 @@ fn checks_of_processes_decide_nothing_and_others_say_what_they_have_not_seen() {
     for check in ["crashes", "recovery", "forbidden-lines", "assertions", "durability", "always-served"] {
         let result = judged(&build, check);
         assert_eq!(result.verdict, Verdict::Unknown, "{check}");
-        assert!(result.reason.unwrap().contains("ran already"), "{check}");
+        assert!(result.reason.unwrap().contains("already runs"), "{check}");
     }
     let result = judged(&build, "convergence");
     assert_eq!(result.verdict, Verdict::Valid);

@@ -9,13 +9,13 @@ use crate::jail::require_root;
 #[ignore = "slow tier: needs root, OpenSSH, nftables and python3"]
 fn three_hosts_give_the_right_verdicts_and_keep_nothing_as_root() {
     require_root();
-    for program in ["ssh", "sshd", "nft", "ss", "python3"] {
+    for program in ["ssh", "sshd", "nft", "ss", "curl", "python3"] {
         require(program);
     }
     let (scripts, results) =
         (concat!(env!("CARGO_MANIFEST_DIR"), "/tests/hosts"), tempfile::tempdir().unwrap());
     let mut command = Command::new(format!("{scripts}/three-hosts"));
-    command.arg(format!("{scripts}/proof")).arg(harness()).arg(results.path()).arg("short");
+    command.arg(format!("{scripts}/proof")).arg(harness()).arg(results.path()).args(["short", "commands"]);
     let output = command.stdin(Stdio::null()).output().unwrap();
     let said = String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).into_owned();
     assert!(output.status.success() && said.contains("after SIGKILL"), "{said}");
@@ -41,12 +41,40 @@ fn what_no_host_can_do_is_refused_before_any_is_reached() {
         (refusal("outage", hosts, &["--set", "cluster.addresses.A=one"]), "expected an IPv4 address"),
         (
             refusal("outage", hosts, &["--set", "cluster.limits.memory=1GiB"]),
-            "cannot be combined with `limits`",
+            "`limits` does not work with nodes on hosts",
         ),
-        (refusal("outage", hosts, &["--set", throttle]), "cannot carry out `throttle`"),
+        (refusal("outage", hosts, &["--set", throttle]), "throttle` does not work with nodes on hosts"),
         (refusal("outage", hosts, &["--set", "cluster.same-port=true"]), "has one host for B and C"),
-        (refusal("power-loss", hosts, &[]), "cannot carry out `power-loss`"),
+        (
+            refusal(
+                "outage",
+                hosts,
+                &["--set", "fault=[{ at = '1s', power-loss = { node = 'A', at-sync = 1 } }]"],
+            ),
+            "files on this machine",
+        ),
     ] {
         assert!(said.contains(expected), "{said}");
     }
+}
+
+#[test]
+fn a_command_offers_only_the_backends_that_it_can_use() {
+    for (name, flags) in [
+        ("run", [true; 3]),
+        ("try", [true; 3]),
+        ("hunt", [true; 3]),
+        ("lab", [true, true, false]),
+        ("crash", [true, false, false]),
+    ] {
+        let help = Command::new(harness()).args([name, "--help"]).output().unwrap().stdout;
+        let help = String::from_utf8(help).unwrap();
+        assert_eq!(["--isolation <", "--hosts <", "--at <"].map(|flag| help.contains(flag)), flags, "{name}");
+    }
+    let refused = Command::new(harness()).args(["crash", "power-loss", "--hosts", "A=one"]).output().unwrap();
+    assert_eq!(refused.status.code(), Some(2));
+    assert!(
+        String::from_utf8_lossy(&refused.stderr)
+            .contains("`harness crash` does not work with nodes on hosts")
+    );
 }

@@ -244,7 +244,7 @@ fn a_workload_that_cannot_work_is_refused() {
         (&["--set=load.clients=300"], "or `shared = true`"),
         (
             &["--set=client.failover=true", "--set=load.kind=register", r#"--set=checks={lww="required"}"#],
-            "leaves to the driver",
+            "needs to know which node performs each operation",
         ),
         (&[r#"--set=cluster.nodes=["A","clients"]"#], "runs under the name"),
         (&[protocol[0], protocol[1], "--set=client.shared=true"], "is for a client program"),

@@ -85,15 +85,3 @@ fn operations_are_named_only_by_their_loads_and_checks() {
     assert!(allowed >= names.len(), "the search finds not even the definitions");
     assert!(found.is_empty(), "ask `loads::spec` or the `Load` instead:\n{}", found.join("\n"));
 }
-
-#[test]
-fn loads_and_checks_know_each_other() {
-    for load in LOADS {
-        for name in load.checks {
-            assert!(harness::check::find(name).is_some(), "{load} names the unknown check {name}");
-        }
-    }
-    for check in harness::check::CHECKS.iter() {
-        assert!(harness::loads::judged_by(check.name).next().is_some(), "no load names {}", check.name);
-    }
-}

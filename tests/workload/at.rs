@@ -62,12 +62,12 @@ fn what_cannot_be_reached_or_kept_apart_is_refused() {
     assert!(errors.contains("`[publish]` of the protocol one does not send the key"), "{errors}");
     let request = r#"request=[{ at = '1s', node = 'x', f = 'txn', value = '[["append", "a", "b"]]' }]"#;
     for (name, set, said) in [
-        ("maelstrom/echo", "seed=1", "standard input"),
+        ("maelstrom/echo", "seed=1", "Maelstrom's protocol"),
         ("broadcast/concurrent", "seed=1", "standard input"),
         ("quorum/unique-ids", "seed=1", "`generate` has no key"),
         ("quorum/txn", request, "has an operation without a `key`"),
-        ("concurrent", "checks.crashes=optional", "judges processes or logs"),
-        ("concurrent", "cluster.forbid-in-log=['panic']", "needs logs"),
+        ("concurrent", "checks.crashes=optional", "starts and watches"),
+        ("concurrent", "cluster.forbid-in-log=['panic']", "starts and watches"),
         ("concurrent", "cluster.at.y=db1:1", "is the address of another node too"),
         ("concurrent", "cluster.at.y=db2", "expected host:port"),
         ("concurrent", "cluster.at={}", "has 0 nodes"),
@@ -80,8 +80,15 @@ fn what_cannot_be_reached_or_kept_apart_is_refused() {
 
 #[test]
 fn a_command_that_starts_nodes_refuses_before_anything_else() {
-    let overrides = Overrides { sets: vec![AT.to_owned()], started_by: Some("hunt"), ..Overrides::default() };
+    static LAB: harness::workload::Command =
+        harness::workload::Command { name: "lab", needs: &[harness::check::Capability::Processes] };
+    let overrides = Overrides { sets: vec![AT.to_owned()], started_by: Some(&LAB), ..Overrides::default() };
     let errors = Workload::parse(super::BASE, Path::new("w.toml"), &overrides).unwrap_err();
     let titles: Vec<&str> = errors.list.iter().map(|problem| &*problem.title).collect();
-    assert_eq!(titles, ["`harness hunt` cannot use a cluster that already runs"]);
+    assert_eq!(
+        titles,
+        [
+            "`harness lab` does not work with a cluster that already runs: it needs nodes that the harness starts and watches"
+        ]
+    );
 }

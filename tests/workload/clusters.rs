@@ -153,7 +153,7 @@ fn mistakes() {
         ("number = 80 }", "number = 8004 }"),
         ("spare = [\"D\"]", "spare = [\"A\", \"B\", \"C\", \"D\"]"),
         ("flag = \"new\"", "flg = \"new\""),
-        ("convergence =", "leader ="),
+        ("convergence =", "elections ="),
     ] {
         page.add(to, parse(&BASE.replace(from, to)));
     }

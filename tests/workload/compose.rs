@@ -238,7 +238,7 @@ fn an_image_runs_only_on_this_machine() {
     let sets = vec![image, "cluster.hosts={ A = 'a', B = 'b', C = 'c' }".to_owned()];
     let errors =
         Workload::load(Path::new("workloads/outage.toml"), &Overrides { sets, ..Overrides::default() });
-    assert!(errors.unwrap_err().lines().contains("`cluster.hosts` cannot be combined with an image"));
+    assert!(errors.unwrap_err().lines().contains("`image` does not work with nodes on hosts"));
 }
 
 #[test]

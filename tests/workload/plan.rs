@@ -12,10 +12,19 @@ fn resolve(text: &str, hosts: &[(&str, Ipv4Addr)]) -> (ClusterPlan, Folder) {
     let results = tempfile::tempdir().unwrap();
     let folder = Folder::create(results.path(), "base", 1, &[], std::time::UNIX_EPOCH).unwrap();
     let addresses = Addresses {
-        directories: Vec::new(),
-        ports: vec![8000, 8001, 8002],
+        sites: (0..3)
+            .map(|at| {
+                harness::run::plan::Site::new(
+                    hosts
+                        .iter()
+                        .find(|it| it.0 == ["A", "B", "C"][at])
+                        .map_or(Ipv4Addr::LOCALHOST, |it| it.1),
+                    8000 + at as u16,
+                )
+            })
+            .collect(),
         hosts: hosts.iter().map(|(id, address)| ((*id).to_owned(), *address)).collect(),
-        link: &|from, to, port| Ok(SocketAddr::from(([127, 0, from.as_bytes()[0], to.as_bytes()[0]], port))),
+        link: &|from, to, port| Ok((format!("127.0.{}.{}", from.as_bytes()[0], to.as_bytes()[0]), port)),
     };
     let workload = parse(text).unwrap_or_else(|errors| panic!("{errors}"));
     let plan = ClusterPlan::resolve(&workload, &folder, &addresses).unwrap();

@@ -2,9 +2,9 @@
 
 use crate::operations::result;
 use crate::plain::{PlainCheck, Registration};
-use crate::{CheckMode, CheckResult, Run, kinds};
+use crate::{Capability, CheckMode, CheckResult, Run, kinds};
 use histories::history::History;
-use loads::{LOADS, Replica};
+use loads::{LOADS, Load, OpSpec, Replica};
 
 /// A check, registered in [`CHECKS`](crate::CHECKS).
 #[derive(Debug)]
@@ -27,9 +27,11 @@ pub struct Check {
     pub must_see: &'static [Sight],
     /// Whether its violations are proofs however slow the machine was: it compares values and does not depend on time.
     pub timeless: bool,
-    /// Whether it reasons about majorities or about all paths between nodes, and so holds only if the nodes that get clients are
-    /// all nodes, and members throughout.
-    pub needs_fixed_members: bool,
+    /// The loads that it can judge.
+    pub loads: &'static [&'static Load],
+    pub understands: Understands,
+    /// What a run must offer, besides what [follows from its other properties](Check::capabilities).
+    pub requires: &'static [Capability],
     /// Whether it judges the run as a whole: the final states, or measurements. Reports then do not say in which part of the run
     /// it failed.
     pub of_whole_run: bool,
@@ -47,6 +49,15 @@ pub struct Check {
     pub plain: Option<&'static Registration>,
     /// If `check` judges each node by itself: the same promise to a client that changes nodes.
     pub across_nodes: Option<&'static PlainCheck>,
+}
+
+/// What clients may do to registers for a check to judge them.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Understands {
+    /// Each value tells which write it is of, and no write has a condition.
+    UniqueWrites,
+    UniqueValues,
+    Anything,
 }
 
 /// Something that a run must have shown before a check may call it valid.
@@ -141,7 +152,9 @@ impl Check {
         needs: &[],
         must_see: Sight::ALL,
         timeless: false,
-        needs_fixed_members: false,
+        loads: &[&loads::REGISTER],
+        understands: Understands::UniqueWrites,
+        requires: &[],
         of_whole_run: false,
         keys_are_assertions: false,
         measures: Measures::Other,
@@ -151,6 +164,14 @@ impl Check {
         plain: None,
         across_nodes: None,
     };
+
+    /// A check that does not look at values.
+    pub(crate) const OF_ANY_LOAD: Check =
+        Check { loads: LOADS, understands: Understands::Anything, ..Check::DEFAULT };
+
+    /// A check of what nodes log, or of how they start and end.
+    pub(crate) const OF_PROCESSES: Check =
+        Check { must_see: &[], requires: &[Capability::Processes], ..Check::OF_ANY_LOAD };
 
     /// A check against the specification of a single copy, a set, a counter … It demands more than an eventually consistent
     /// store promises, so it runs only when named in the workload.
@@ -162,8 +183,27 @@ impl Check {
             ),
             false => (&[], &[]),
         };
+        // The library that has these checks knows nothing of loads.
+        let loads: &[&Load] = match plain.check.name {
+            "linearizability" => const { &[&loads::REGISTER, &loads::SET, &loads::COUNTER, &loads::QUEUE] },
+            "set" | "set-visible" => const { &[&loads::SET] },
+            "counter" | "counter-visible" => const { &[&loads::COUNTER] },
+            "queue" | "queue-order" | "at-least-once" | "at-most-once" => const { &[&loads::QUEUE] },
+            "lock" | "fencing" => const { &[&loads::LOCK] },
+            "bank" | "bank-total" => const { &[&loads::BANK] },
+            "unique-ids" => const { &[&loads::UNIQUE_IDS] },
+            name if crate::isolation::Level::from_name(name).is_some() => const { &[&loads::TXN] },
+            _ => Check::DEFAULT.loads,
+        };
+        let understands = match plain.check.name {
+            "linearizability" => Understands::Anything,
+            "sequential" => Understands::UniqueValues,
+            _ => Understands::UniqueWrites,
+        };
         Check {
             name: plain.check.name,
+            loads,
+            understands,
             about: plain.check.about,
             default_mode: |_| None,
             needs,
@@ -194,30 +234,34 @@ impl Check {
 
     /// Whether it can judge every load, so that it does not depend on values.
     pub fn is_of_any_load(&self) -> bool {
-        loads::judged_by(self.name).count() == LOADS.len()
+        self.loads.len() == LOADS.len()
     }
 
-    /// Whether it has to know which node performed each operation of the clients.
-    pub fn needs_nodes(&self) -> bool {
-        let compares_nodes = loads::judged_by(self.name).any(|load| load.replica != Replica::Nothing);
+    /// All that a run must offer for it to judge.
+    pub fn capabilities(&self, write_quorum: Option<u64>) -> Vec<Capability> {
+        let mut all = self.requires.to_vec();
+        all.retain(|need| *need != Capability::Restarts || write_quorum.is_none());
+        let compares_nodes = self.loads.iter().any(|load| load.replica != Replica::Nothing);
         let asks_itself = self.needs.contains(&Need::Roles) || self.needs.contains(&Need::Events);
-        self.plain.is_none() && compares_nodes && !self.is_of_any_load() && !asks_itself
+        if self.plain.is_none() && compares_nodes && !self.is_of_any_load() && !asks_itself {
+            all.push(Capability::NamedNodes);
+            all.extend((self.measures != Measures::Agreement).then_some(Capability::WholeReplicas));
+        }
+        all
     }
 
-    /// Whether it expects of a node what was written at any other, which a shard need not have.
-    pub fn needs_whole_replicas(&self) -> bool {
-        self.needs_fixed_members
-            || self.needs.contains(&Need::Events)
-            || self.needs_nodes() && self.measures != Measures::Agreement
+    /// The operations of `load` that it does not understand.
+    pub fn unknown_ops(&self, load: &Load) -> &'static [&'static OpSpec] {
+        if self.understands == Understands::UniqueWrites { load.conditional } else { &[] }
     }
 
     /// Whether it is only for loads whose nodes show what they hold in this way.
     pub fn reads(&self, replica: Replica) -> bool {
-        loads::judged_by(self.name).all(|load| load.replica == replica)
+        self.loads.iter().all(|load| load.replica == replica)
     }
 
     /// Whether it judges messages rather than the values of keys.
     pub fn is_of_messages(&self) -> bool {
-        loads::judged_by(self.name).all(|load| load.has_messages())
+        self.loads.iter().all(|load| load.has_messages())
     }
 }

@@ -5,6 +5,7 @@ use loads::{Effect, Shape};
 
 use crate::copies::{How, Loss};
 use crate::facts::final_answers;
+use crate::facts::membership;
 use crate::facts::silence::answered_alone;
 use crate::findings::text::at;
 use crate::{Check, CheckResult, DecodedHistory, Need, Run, Sight, Verdict, Violation};
@@ -251,4 +252,15 @@ pub(crate) fn without(mut result: CheckResult, excuse: impl Fn(&Violation) -> Op
         (result.verdict, result.reason) = (Verdict::Unknown, Some(reason));
     }
     result
+}
+
+/// Keeps only the violations of the kinds that `hold` however many replicas and voters there are, if a node without clients may be one.
+pub(crate) fn beside_others(run: &Run, result: CheckResult, hold: &[&str]) -> CheckResult {
+    without(result, |Violation { kind, .. }| {
+        let other = membership::others(run.history).find(|node| run.copies().may_hold_data(node));
+        let other = other.filter(|_| !hold.contains(kind))?;
+        Some(format!(
+            "it found `{kind}`, which is a violation unless {other} is a replica, votes or passes messages on"
+        ))
+    })
 }

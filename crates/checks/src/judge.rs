@@ -4,12 +4,12 @@
 use std::sync::LazyLock;
 
 use crate::causes::{unsent, unsynced};
-use crate::facts::{failover, final_answers};
+use crate::facts::final_answers;
 use crate::levels::Arranged;
 use crate::plain::PlainCheck;
 use crate::{
-    Check, CheckMode, CheckResult, DecodedHistory, Need, Run, Verdict, Violation, catch_panic, evidence,
-    in_pairs, unobserved,
+    Capability, Check, CheckMode, CheckResult, DecodedHistory, Need, Run, Verdict, Violation, catch_panic,
+    evidence, in_pairs, unobserved,
 };
 use histories::history::calls::Calls;
 use histories::history::{History, Outcome};
@@ -29,27 +29,16 @@ pub fn judge<'a>(asked: impl IntoIterator<Item = (&'a str, CheckMode)>, run: &Ru
     let session_view = SessionView::new(history, asked.iter().filter_map(|(name, _)| crate::find(name)));
     let decoded = DecodedHistory::new(run);
     let understood = decoded.of(run);
-    let hides_nodes = failover::hides_nodes(history);
-    let blind = |check| unobserved::why_blind(check, history.contract.write_quorum);
+    let offer = run.offer();
     let made = |&(name, mode): &(&str, CheckMode)| {
         let is_used =
-            |spec: &&OpSpec| history.ops.iter().any(|op| *op.f == *spec.name && op.outcome != Outcome::Fail);
-        let result = match (crate::find_beside(run.checkers, name), run.load.unknown_to(name).find(is_used)) {
-            (Some(check), _) if run.ran_already && blind(check).is_some() => CheckResult::unknown(format!(
-                "it cannot judge a cluster that ran already, as it {}",
-                blind(check).unwrap_or_default()
-            )),
-            (Some(check), _) if hides_nodes && check.needs_nodes() => {
-                CheckResult::unknown(failover::WHY_UNKNOWN)
-            }
-            (Some(check), _) if check.needs_fixed_members && !history.has_fixed_members() => {
-                CheckResult::unknown(
-                    "it cannot judge a cluster with spares, joins, leaves or nodes without clients",
-                )
-            }
-            (Some(check), _) if !run.shards.is_empty() && check.needs_whole_replicas() => {
-                CheckResult::unknown("it cannot judge a cluster of shards")
-            }
+            |spec: &&&OpSpec| history.ops.iter().any(|op| *op.f == *spec.name && op.outcome != Outcome::Fail);
+        let check = crate::find_beside(run.checkers, name);
+        if let Some(why) = check.and_then(|it| offer.refusal(&it.capabilities(history.contract.write_quorum)))
+        {
+            return (name.to_owned(), mode, CheckResult::unknown(format!("it {why}")));
+        }
+        let result = match (check, check.and_then(|it| it.unknown_ops(run.load).iter().find(is_used))) {
             (Some(check), _)
                 if check.needs.contains(&Need::FinalReads)
                     && run.ending.is_some()
@@ -67,11 +56,11 @@ pub fn judge<'a>(asked: impl IntoIterator<Item = (&'a str, CheckMode)>, run: &Ru
                 let result = session_view.confirm(check, understood.judge(check));
                 let result = crate::excuses::apply(run, check, result);
                 let result = evidence::earned(run, check, saw_the_end(run, check, result));
-                let result = match run.ran_already {
-                    true => unobserved::apply(run, check, result, |other| {
+                let result = match offer.has(Capability::Processes) {
+                    false => unobserved::apply(run, check, result, |other| {
                         saw_the_end(other, check, DecodedHistory::new(other).of(other).judge(check))
                     }),
-                    false => with_observed_causes(run, result),
+                    true => with_observed_causes(run, result),
                 };
                 with_early_end(run, result)
             })

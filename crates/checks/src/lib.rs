@@ -22,6 +22,7 @@ mod in_pairs;
 mod judge;
 pub mod kinds;
 pub mod modelled;
+pub mod offer;
 pub mod operations;
 pub mod own;
 pub mod power;
@@ -30,19 +31,19 @@ mod setup;
 pub mod start;
 mod stops;
 mod unchecked;
-pub mod unobserved;
+mod unobserved;
 
 use std::collections::BTreeMap;
 
 use serde_json::{Map, Value as Json};
 
 pub use causes::{Cause, Mistake, logged};
-pub use check::{Check, DetectedMistake, Measures, Need, Sight};
+pub use check::{Check, DetectedMistake, Measures, Need, Sight, Understands};
 pub use checks::assertions::{self, ASSERTIONS};
 pub use checks::{
-    CHECKS, FORBIDDEN_LINES, OF_OPERATIONS, RECOVERY, find, find_beside, find_of_operations, names,
+    CHECKS, FORBIDDEN_LINES, OF_OPERATIONS, RECOVERY, find, find_beside, find_of_operations, names, of_load,
 };
-pub use checks::{Owed, watchers_owed};
+pub use checks::{Owed, WATCH, watchers_owed};
 pub use copies::Copies;
 pub use decoded::DecodedHistory;
 pub use downtime::downtime;
@@ -58,6 +59,7 @@ pub use histories::check::{
     linearizability, models, objects, plain,
 };
 pub use judge::{Checked, judge};
+pub use offer::{Capability, Offer};
 pub use run::Run;
 pub use setup::Setup;
 pub use stops::right_stops;

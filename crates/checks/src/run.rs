@@ -8,6 +8,7 @@ use crate::copies::Copies;
 use crate::facts::finals::Finals;
 use crate::facts::routed::BROADCAST;
 use crate::facts::{Facts, failover, final_answers, past_links, refusals, swaps};
+use crate::offer::{EXTERNAL, FAILOVER, MEMBERS, Offer, SHARDS};
 use histories::history::assertion::Assertions;
 use histories::history::calls::Calls;
 use histories::history::checker::Checker;
@@ -47,8 +48,8 @@ pub struct Run<'h> {
     pub setup: Setup,
     /// Whether it is one state of `harness crash`: a single node, which was read and written once more after its recovery.
     pub is_crash_state: bool,
-    /// Whether the cluster ran already; the harness then saw nothing but its answers.
-    pub ran_already: bool,
+    /// What its backend offered.
+    pub backend: Offer,
     /// Why a violation may be the doing of the harness or of its hosts.
     pub doubt: Option<&'h str>,
     /// What has ended the load before its time.
@@ -109,7 +110,7 @@ impl<'h> Run<'h> {
             // The lab goes on after an ending.
             ending: observed.ending.as_ref().filter(|_| done_ns < u64::MAX),
             is_crash_state: observed.declared.crash_state,
-            ran_already: observed.declared.ran_already,
+            backend: Offer::default().with(&EXTERNAL, observed.declared.ran_already),
             doubt: observed.doubt.as_deref(),
             cut_short: observed.cut_short.as_deref(),
             messages: observed.declared.messages,
@@ -151,7 +152,7 @@ impl<'h> Run<'h> {
             shards: &[],
             setup: Setup::default(),
             is_crash_state: false,
-            ran_already: false,
+            backend: Offer::default(),
             doubt: None,
             cut_short: None,
             messages: None,
@@ -165,6 +166,15 @@ impl<'h> Run<'h> {
             finals: OnceLock::new(),
             calls: OnceLock::new(),
         }
+    }
+
+    /// All its capabilities.
+    pub fn offer(&self) -> Offer {
+        self.backend
+            .clone()
+            .with(&FAILOVER, failover::hides_nodes(self.history))
+            .with(&MEMBERS, !self.history.has_fixed_members())
+            .with(&SHARDS, !self.shards.is_empty())
     }
 
     /// Whether its set is that of Maelstrom's `broadcast`, whose nodes have messages, and know of no set, key or addition.

@@ -6,7 +6,6 @@ use std::sync::Arc;
 use histories::history::{History, Life, Phase};
 
 use crate::causes::Cause;
-use crate::checks::{ALWAYS_SERVED, DURABILITY, LOCAL_WRITES, MAJORITY_WRITES};
 use crate::excuses::without;
 use crate::{Check, CheckResult, Measures, Need, Run, Verdict, Violation};
 
@@ -14,19 +13,6 @@ use crate::{Check, CheckResult, Measures, Need, Run, Verdict, Violation};
 const OF_SILENCE: [&str; 6] =
     ["never-served", "stopped-serving", "no-answer", "silent", "late", "watcher-behind"];
 const SIGKILL: i32 = 9;
-
-/// Why `check` cannot judge such a cluster, as words that follow "it".
-pub fn why_blind(check: &Check, write_quorum: Option<u64>) -> Option<&'static str> {
-    if check.must_see.is_empty() {
-        Some("judges processes or logs, which are not seen")
-    } else if check.name == DURABILITY.name && write_quorum.is_none() {
-        Some("judges what a node keeps when it is restarted, and restarts are not seen")
-    } else {
-        [ALWAYS_SERVED.name, LOCAL_WRITES.name, MAJORITY_WRITES.name]
-            .contains(&check.name)
-            .then_some("has to know which nodes run, and that is not seen")
-    }
-}
 
 /// Keeps of `result` what needs no such knowledge. `judge` judges another history with the same check.
 pub(crate) fn apply(

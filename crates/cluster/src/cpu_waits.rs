@@ -3,6 +3,8 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use procfs_core::{FromRead as _, process::Schedstat};
+
 use super::process::Pid;
 
 /// How long each thread has been runnable but waiting for a CPU since it was created, by thread id. Empty except on Linux.
@@ -12,21 +14,14 @@ pub struct CpuWaits(BTreeMap<Pid, Duration>);
 impl CpuWaits {
     /// Of the threads of some processes: run_delay in Documentation/scheduler/sched-stats. Threads of which the kernel does
     /// not record it are left out.
-    #[cfg(target_os = "linux")]
     pub(super) fn of(processes: impl IntoIterator<Item = Pid>) -> Self {
         let threads =
             |pid: Pid| std::fs::read_dir(format!("/proc/{pid}/task")).into_iter().flatten().flatten();
         let wait = |task: std::fs::DirEntry| {
-            let text = std::fs::read_to_string(task.path().join("schedstat")).ok()?;
-            let waited = text.split_ascii_whitespace().nth(1)?.parse().ok()?;
+            let waited = Schedstat::from_file(task.path().join("schedstat")).ok()?.run_delay;
             Some((task.file_name().to_str()?.parse().ok()?, Duration::from_nanos(waited)))
         };
         Self(processes.into_iter().flat_map(threads).filter_map(wait).collect())
-    }
-
-    #[cfg(not(target_os = "linux"))]
-    pub(super) fn of(_processes: impl IntoIterator<Item = Pid>) -> Self {
-        Self::default()
     }
 
     /// Of a single thread.

@@ -1,40 +1,30 @@
 //! [`Cluster`]: controls the node processes of a run.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::io::{self, PipeReader, PipeWriter};
-use std::os::fd::{AsRawFd as _, OwnedFd};
-use std::os::unix::net::UnixStream;
-use std::os::unix::process::CommandExt as _;
+use std::os::fd::OwnedFd;
 use std::path::PathBuf;
-use std::process::{Child, Command, Stdio};
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::sync::atomic::Ordering;
 use std::sync::mpsc::Sender;
-use std::thread::JoinHandle;
 use std::time::{Duration, Instant};
 
-use nix::sys::signal::{SigHandler, killpg, signal};
 use parking_lot::Mutex;
 
 use super::cpu_waits::CpuWaits;
 use super::drain::Drain;
 use super::error::ClusterError;
-use super::life::{ClusterState, Life, NodeProcess, Stage};
-use super::process::{self, NODE_VARIABLE, Pid, ProcessTable, RUN_VARIABLE};
-use super::wire::{Inbox, Report, Request};
+use super::life::{ANSWER_LIMIT, ClusterState, Life, NodeProcess, Stage};
+use super::process::{self, Pid, ProcessTable};
 use super::{
     ExitStatus, Launch, LogStats, NodeEvent, NodeSpec, NodeState, Signal, SignalEvidence, StopEvidence,
-    UNBUFFERED, files, life, sleepers, stray, terminal, warden, watch,
+    sleepers,
 };
+use crate::local::Local;
 use crate::log::{Forbidden, Log};
-use crate::remote::protocol::Call;
-use crate::remote::{Session, processes as remote};
-use crate::sandbox::Jail;
+use crate::processes::Processes;
+use crate::remote::{OnHosts, Session};
 
-/// How long the warden may take to start, and to answer a start request. Far longer than a healthy machine needs.
-const ANSWER_LIMIT: Duration = Duration::from_secs(30);
-/// How long ending all processes may take. Normally milliseconds, but an overloaded machine must not make the run fail.
-const SHUTDOWN_LIMIT: Duration = Duration::from_secs(10);
 /// How long to wait for a process to end after SIGKILL.
 const KILL_LIMIT: Duration = Duration::from_secs(2);
 /// How often the process table is read while waiting for a state.
@@ -44,8 +34,9 @@ const STATE_POLL: Duration = Duration::from_millis(1);
 #[derive(Debug)]
 pub struct Cluster {
     shared: Arc<ClusterState>,
-    warden: Mutex<Option<Child>>,
-    watcher: Mutex<Option<JoinHandle<()>>>,
+    processes: Box<dyn Processes>,
+    /// Held during the shutdown, for which a second caller waits.
+    ending: Mutex<()>,
 }
 
 impl Cluster {
@@ -58,62 +49,32 @@ impl Cluster {
         specs: Vec<NodeSpec>,
         on_event: Sender<NodeEvent>,
     ) -> Result<Self, ClusterError> {
-        Self::launch_on(BTreeMap::new(), launch, specs, on_event)
+        let shared = prepare(specs, launch.epoch, on_event)?;
+        Ok(Self {
+            processes: Box::new(Local::launch(&launch, Arc::clone(&shared))?),
+            shared,
+            ending: Mutex::default(),
+        })
     }
 
-    /// Like [`launch`](Self::launch), for nodes that all run on `hosts`, by their ids, unless that is empty.
+    /// Like [`launch`](Self::launch), for nodes that each have a session in `hosts`, by their ids.
     pub fn launch_on(
         hosts: BTreeMap<String, Arc<Session>>,
-        launch: Launch,
+        epoch: Instant,
         specs: Vec<NodeSpec>,
         on_event: Sender<NodeEvent>,
     ) -> Result<Self, ClusterError> {
-        let guarded_ports: BTreeSet<u16> = specs.iter().flat_map(|spec| spec.ports.iter().copied()).collect();
-        let nodes = prepare(specs, launch.epoch, &on_event)?;
-        let (child, stream) = start_warden(&launch).map_err(ClusterError::Warden)?;
-        let mut starting = Starting(Some(child));
-        let mark = unique_mark(&launch.run_id);
-        let shared = ClusterState {
-            mark: mark.clone(),
-            warden: starting.pid(),
-            requests: Mutex::new(stream.try_clone().map_err(ClusterError::Warden)?),
-            nodes,
-            hosts,
-            events: on_event,
-            closing: AtomicBool::new(false),
-            lost: AtomicBool::new(false),
-        };
-        let hello = Request::Hello { run: mark, guarded_ports: guarded_ports.into_iter().collect() };
-        shared.request(&hello, &[]).map_err(ClusterError::Warden)?;
-        let mut inbox = Inbox::default();
-        stream.set_read_timeout(Some(ANSWER_LIMIT)).map_err(ClusterError::Warden)?;
-        match inbox.receive::<Report>(&stream) {
-            Ok(Some(Report::Ready)) => {}
-            Ok(_) => {
-                let error = io::Error::new(io::ErrorKind::UnexpectedEof, "it ended at once");
-                return Err(ClusterError::Warden(error));
-            }
-            Err(error) => return Err(ClusterError::Warden(error)),
-        }
-        stream.set_read_timeout(None).map_err(ClusterError::Warden)?;
-        let shared = Arc::new(shared);
-        let seen = Arc::clone(&shared);
-        let watcher = std::thread::Builder::new()
-            .name("warden watch".into())
-            .spawn(move || watch::watch(&seen, &stream, inbox))
-            .map_err(ClusterError::Warden)?;
-        let warden = Mutex::new(starting.0.take());
-        Ok(Self { shared, warden, watcher: Mutex::new(Some(watcher)) })
+        let shared = prepare(specs, epoch, on_event)?;
+        Ok(Self {
+            processes: Box::new(OnHosts { shared: Arc::clone(&shared), hosts }),
+            shared,
+            ending: Mutex::default(),
+        })
     }
 
-    /// The warden's process id.
-    pub fn warden_pid(&self) -> u32 {
-        self.shared.warden.cast_unsigned()
-    }
-
-    /// The value of `HARNESS_RUN` in the environment of the run's processes.
-    pub fn run_mark(&self) -> &str {
-        &self.shared.mark
+    /// The pid of its warden on this machine, and the value of `HARNESS_RUN` in the environment of the processes below that.
+    pub fn warden(&self) -> Option<(u32, &str)> {
+        self.processes.warden().map(|(pid, mark)| (pid.cast_unsigned(), mark))
     }
 
     /// Starts or restarts a node. Returns the pid of its main process, which leads its process group.
@@ -183,8 +144,7 @@ impl Cluster {
         let spec = &node.spec;
         let failed = |error| ClusterError::Io { node: spec.id.clone(), error };
         let reads_lines = spec.console.as_ref().is_some_and(|console| console.reads_lines());
-        let host = self.shared.hosts.get(&spec.id);
-        let terminal = (reads_lines && host.is_none()).then(terminal::open).and_then(Result::ok);
+        let terminal = reads_lines.then(|| self.processes.terminal()).flatten();
         let is_terminal = terminal.is_some();
         let (out, out_writer) = match terminal {
             Some(ends) => ends,
@@ -204,25 +164,8 @@ impl Cluster {
         node.lock().drain = Some(drain);
         let stdio =
             [own_in.unwrap_or(stdin), own_out.unwrap_or(out_writer), own_err.unwrap_or(err_writer.into())];
-        if let Some(host) = host {
-            return remote::start(&self.shared, (node, host), stdio);
-        }
-        let boot_id = node.lock().boot_id.clone();
-        let (argv, env) = node.invocation().clone();
-        let start = Request::Start {
-            node: spec.id.clone(),
-            argv,
-            env: environment(env, &spec.id, &self.shared.mark, is_terminal),
-            cwd: spec.cwd.clone().into_os_string(),
-            links: spec.links.clone(),
-            jail: Box::new(Jail { boot_id, ..spec.jail.clone() }),
-            traced: spec.tracer.as_ref().map(|(_, traced)| *traced),
-        };
-        let entrance =
-            spec.tracer.as_ref().map(|(tracer, _)| tracer.entrance()).transpose().map_err(failed)?;
-        let fds: Vec<_> = stdio.iter().chain(&entrance).map(OwnedFd::as_raw_fd).collect();
-        let sent = self.shared.request(&start, &fds);
-        sent.map_err(|_| self.shared.check_open().err().unwrap_or(ClusterError::WardenLost))
+
+        self.processes.start(node, stdio, is_terminal)
     }
 
     /// From its next start on, the node has this command, and these variables in place of those of the same names.
@@ -264,55 +207,7 @@ impl Cluster {
     /// Like [`signal`](Self::signal), for several nodes: all process groups are signalled before any slow
     /// lookup of other processes.
     pub fn signal_together(&self, orders: &[(&str, Signal)]) -> Vec<Result<SignalEvidence, ClusterError>> {
-        if !self.shared.hosts.is_empty() {
-            return remote::signal_together(&self.shared, orders);
-        }
-        // Once the leader is dead, its descendants can no longer be attributed to it.
-        let glance = |(node, signal): &(&str, Signal)| {
-            let leader = self.shared.nodes.get(*node).map(|known| known.lock().pid);
-            leader.filter(|_| ends(*signal)).map(stray::list_descendants).unwrap_or_default()
-        };
-        let seen: Vec<_> = orders.iter().map(glance).collect();
-        let mut sent: Vec<_> = orders.iter().map(|(node, signal)| self.signal_group(node, *signal)).collect();
-        let (mut strays, mut evidence) = (Vec::new(), Vec::new());
-        for (sent, seen) in sent.iter_mut().zip(seen) {
-            if let Ok((node, sent)) = sent {
-                let (leader, signal) = (sent.pid.cast_signed(), sent.signal);
-                strays.push(stray::StraySignal { node, leader, signal, seen, signalled: Vec::new() });
-                evidence.push(sent);
-            }
-        }
-        stray::signal_all(&self.shared, &mut strays);
-        for (evidence, mut stray_signal) in evidence.into_iter().zip(strays) {
-            stray_signal.signalled.sort_unstable();
-            evidence.strays = stray_signal.signalled.into_iter().map(Pid::cast_unsigned).collect();
-        }
-        let continued = orders.iter().filter(|(_, signal)| *signal == Signal::SIGCONT);
-        stray::keep_running(&self.shared, continued.map(|(node, _)| (*node).to_owned()).collect());
-        sent.into_iter().map(|sent| sent.map(|(_, evidence)| evidence)).collect()
-    }
-
-    fn signal_group(
-        &self,
-        node: &str,
-        signal: Signal,
-    ) -> Result<(&NodeProcess, SignalEvidence), ClusterError> {
-        self.shared.check_open()?;
-        let known = self.shared.node(node)?;
-        let mut life = known.lock();
-        if life.stage != Stage::Running {
-            return Err(ClusterError::NotRunning { node: node.to_owned() });
-        }
-        let pid = life.pid.cast_unsigned();
-        // Sent under the lock, so that the pid cannot be reused before.
-        killpg(nix::unistd::Pid::from_raw(life.pid), signal).map_err(|errno| ClusterError::Signal {
-            node: node.to_owned(),
-            pid,
-            signal: signal.as_str(),
-            error: errno.into(),
-        })?;
-        life.note_signal(signal);
-        Ok((known, SignalEvidence { pid, signal, at: Instant::now(), strays: Vec::new() }))
+        self.processes.signal_together(orders)
     }
 
     /// Sends SIGKILL to all of the node's processes.
@@ -349,27 +244,12 @@ impl Cluster {
     /// The state of the node. `None`: there is no such node.
     pub fn state(&self, node: &str) -> Option<NodeState> {
         let known = self.shared.nodes.get(node)?;
-        let (stage, leader) = {
-            let life = known.lock();
-            (life.stage, life.pid)
-        };
+        let stage = known.lock().stage;
         Some(match stage {
             Stage::Never | Stage::Starting => NodeState::NotStarted,
             Stage::Ending(_) => NodeState::Ending,
             Stage::Ended(status) => NodeState::Ended(status),
-            Stage::Running => {
-                if let Some(host) = self.shared.hosts.get(node) {
-                    return Some(remote::state(known, host));
-                }
-                let processes = self.shared.processes(known, leader);
-                if processes.is_empty() {
-                    NodeState::Ending
-                } else if processes.iter().all(process::is_still) {
-                    NodeState::Stopped
-                } else {
-                    NodeState::Running
-                }
-            }
+            Stage::Running => self.processes.state(known),
         })
     }
 
@@ -382,14 +262,7 @@ impl Cluster {
     /// Whether the node will do nothing for `within` unless it receives a message: none of its threads is running,
     /// runnable, waiting for a disk, or sleeping with a timeout below `within`. Timeouts are visible on Linux only.
     pub fn is_idle(&self, node: &str, within: Duration) -> bool {
-        if let Some(host) = self.shared.hosts.get(node) {
-            return host.ask(Call::IsIdle(node.to_owned(), within)).wait() == Ok(true);
-        }
-        let processes = self.processes(node);
-        // A node that has ended is not idle, although none of its threads is busy.
-        !processes.is_empty()
-            && !processes.iter().any(process::is_busy)
-            && self.longest_sleep(node, within).is_none()
+        self.shared.nodes.get(node).is_some_and(|node| self.processes.is_idle(node, within))
     }
 
     /// Those of `nodes` of which a thread is running, runnable or waiting for a disk. Reads the process table once.
@@ -418,19 +291,8 @@ impl Cluster {
 
     /// The node's living processes according to the process table. Empty if it is not running.
     pub fn processes(&self, node: &str) -> Vec<super::Process> {
-        self.processes_in(&ProcessTable::default(), node)
-    }
-
-    fn processes_in(&self, table: &ProcessTable, node: &str) -> Vec<super::Process> {
-        let Some(known) = self.shared.nodes.get(node) else { return Vec::new() };
-        let (stage, leader) = {
-            let life = known.lock();
-            (life.stage, life.pid)
-        };
-        match stage {
-            Stage::Running | Stage::Ending(_) => self.shared.processes_in(table, known, leader),
-            Stage::Never | Stage::Starting | Stage::Ended(_) => Vec::new(),
-        }
+        let table = ProcessTable::default();
+        self.shared.nodes.get(node).map_or_else(Vec::new, |node| self.processes.processes_in(&table, node))
     }
 
     /// Ids of the node's living processes, without the helper processes of its sandbox (see [`crate::sandbox`]).
@@ -440,25 +302,7 @@ impl Cluster {
 
     /// The same according to `table`.
     pub fn program_pids_in(&self, table: &ProcessTable, node: &str) -> Vec<u32> {
-        let Some(known) = self.shared.nodes.get(node).filter(|node| node.spec.jail.is_alone()) else {
-            return self
-                .processes_in(table, node)
-                .into_iter()
-                .map(|process| process.pid.cast_unsigned())
-                .collect();
-        };
-        // The keeper is the group leader, and the sandbox's init is its only child.
-        let (stage, keeper) = {
-            let life = known.lock();
-            (life.stage, life.pid)
-        };
-        // No process can leave the sandbox, so the table is not needed. It grows with all other runs of a grading.
-        let family = (stage == Stage::Running && self.shared.hosts.is_empty())
-            .then(|| process::family(keeper))
-            .flatten();
-        let mut processes = family.unwrap_or_else(|| self.processes_in(table, node));
-        processes.retain(|process| process.is_alive() && process.pid != keeper && process.parent != keeper);
-        processes.into_iter().map(|process| process.pid.cast_unsigned()).collect()
+        self.shared.nodes.get(node).map_or_else(Vec::new, |node| self.processes.program_pids_in(table, node))
     }
 
     /// The main process of the node's current or last life.
@@ -468,7 +312,7 @@ impl Cluster {
 
     /// What the kernel has refused the node so far because of its limits.
     pub fn refusals(&self, node: &str) -> crate::sandbox::Refusals {
-        crate::sandbox::refusals(self.shared.warden.cast_unsigned(), node)
+        self.warden().map(|(warden, _)| crate::sandbox::refusals(warden, node)).unwrap_or_default()
     }
 
     /// The node's own directories, to which it may write.
@@ -489,24 +333,13 @@ impl Cluster {
         let Some(node) = node else {
             return CpuWaits::of([std::process::id().cast_signed()]);
         };
-        if let Some(host) = self.shared.hosts.get(node) {
-            return host.cpu_waits(node);
-        }
-        let leader =
-            self.shared.nodes.get(node).map(|known| known.lock().pid).filter(|_| self.is_started(node));
-        let processes = leader.into_iter().chain(leader.map(stray::list_descendants).into_iter().flatten());
-        let warden = leader.filter(|_| self.is_guarded(node)).map(|_| self.shared.warden);
-        CpuWaits::of(processes.chain(warden))
+        self.shared.nodes.get(node).map(|node| self.processes.cpu_waits(node)).unwrap_or_default()
     }
 
     /// The longest timeout with which a thread of the node is sleeping, among those up to `longest`. `None`:
     /// no thread sleeps with such a timeout, or the system is not Linux.
     pub fn longest_sleep(&self, node: &str, longest: Duration) -> Option<Duration> {
-        if let Some(host) = self.shared.hosts.get(node) {
-            return host.ask(Call::LongestSleep(node.to_owned(), longest)).wait().ok()?;
-        }
-        let sleeps = self.program_pids(node).into_iter();
-        sleeps.filter_map(|pid| sleepers::longest_sleep(pid.cast_signed(), longest)).max()
+        self.processes.longest_sleep(self.shared.nodes.get(node)?, longest)
     }
 
     /// Waits until the node's current life and all processes it left behind have ended. `None`: it is still
@@ -565,34 +398,11 @@ impl Cluster {
     /// # Errors
     /// [`ClusterError::Survivors`] if a process cannot be killed.
     pub fn shutdown(&self) -> Result<(), ClusterError> {
-        let mut warden = self.warden.lock();
-        let Some(mut child) = warden.take() else { return Ok(()) };
-        let deadline = Instant::now() + SHUTDOWN_LIMIT;
-        self.shared.closing.store(true, Ordering::Release);
-        remote::kill_all(&self.shared.hosts);
-        for node in self.shared.nodes.values() {
-            let life = node.lock();
-            if life.stage == Stage::Running && self.shared.hosts.is_empty() {
-                let _ = killpg(nix::unistd::Pid::from_raw(life.pid), Signal::SIGKILL);
-            }
+        let _ending = self.ending.lock();
+        if self.shared.closing.swap(true, Ordering::AcqRel) {
+            return Ok(());
         }
-        // To the warden, the end of the stream is the end of the run.
-        let requests = self.shared.requests.lock();
-        let _ = requests.shutdown(std::net::Shutdown::Write);
-        drop(requests);
-        while matches!(process::peek_end(self.shared.warden), Ok(None)) {
-            if Instant::now() >= deadline {
-                life::send(self.shared.warden, Signal::SIGKILL);
-                break;
-            }
-            std::thread::sleep(Duration::from_millis(1));
-        }
-        let survivors = self.shared.sweep(deadline.max(Instant::now() + Duration::from_millis(100)));
-        if let Some(watcher) = self.watcher.lock().take() {
-            let _ = watcher.join();
-        }
-        // Reaped only now, as the warden's pid was in use until here and could be reused afterwards.
-        let _ = child.wait();
+        let survivors = self.processes.end();
         self.shared.nodes.values().for_each(finish);
         if survivors.is_empty() {
             return Ok(());
@@ -608,34 +418,11 @@ impl Drop for Cluster {
     }
 }
 
-/// Kills the warden if launching the [`Cluster`] fails.
-struct Starting(Option<Child>);
-
-impl Starting {
-    fn pid(&self) -> Pid {
-        self.0.as_ref().map_or(0, |child| child.id().cast_signed())
-    }
-}
-
-impl Drop for Starting {
-    fn drop(&mut self) {
-        if let Some(child) = &mut self.0 {
-            let _ = child.kill();
-            let _ = child.wait();
-        }
-    }
-}
-
-/// Whether the purpose of a signal is to end a node.
-fn ends(signal: Signal) -> bool {
-    matches!(signal, Signal::SIGKILL | Signal::SIGTERM)
-}
-
 fn prepare(
     specs: Vec<NodeSpec>,
     epoch: Instant,
-    events: &Sender<NodeEvent>,
-) -> Result<BTreeMap<String, NodeProcess>, ClusterError> {
+    events: Sender<NodeEvent>,
+) -> Result<Arc<ClusterState>, ClusterError> {
     let mut nodes = BTreeMap::new();
     for spec in specs {
         let id = spec.id.clone();
@@ -653,7 +440,7 @@ fn prepare(
             return Err(ClusterError::DuplicateNode(id));
         }
     }
-    Ok(nodes)
+    Ok(Arc::new(ClusterState { nodes, events, closing: false.into(), lost: false.into() }))
 }
 
 /// Completes the log of a node that ran until the end of the run.
@@ -673,60 +460,4 @@ fn finish(node: &NodeProcess) {
         node.log.remark("ended with the run");
     }
     node.log.close_off();
-}
-
-/// Unique on this machine whatever the caller names the run, as processes are killed by this mark.
-fn unique_mark(run_id: &str) -> String {
-    static LAUNCHES: AtomicU64 = AtomicU64::new(0);
-    let now = std::time::SystemTime::now().duration_since(std::time::UNIX_EPOCH).unwrap_or_default();
-    let number = LAUNCHES.fetch_add(1, Ordering::Relaxed);
-    // Environment variables cannot contain NUL.
-    let name = run_id.replace('\0', "");
-    format!("{name}.{}.{number}.{:x}", std::process::id(), now.as_nanos())
-}
-
-fn environment(
-    mut env: BTreeMap<String, String>,
-    node: &str,
-    mark: &str,
-    has_terminal: bool,
-) -> Vec<(String, String)> {
-    // At a terminal Python writes whole lines. Unbuffered, it would write each argument of `print` by itself, and the lines
-    // of several threads would run together. Empty means unset.
-    if has_terminal {
-        env.entry(UNBUFFERED.into()).or_default();
-    } else if std::env::var_os(UNBUFFERED).is_none() {
-        env.entry(UNBUFFERED.into()).or_insert_with(|| "1".into());
-    }
-    env.insert(RUN_VARIABLE.into(), mark.into());
-    env.insert(NODE_VARIABLE.into(), node.to_owned());
-    env.into_iter().collect()
-}
-
-fn start_warden(launch: &Launch) -> io::Result<(Child, UnixStream)> {
-    let (own, its) = UnixStream::pair()?;
-    let program = match &launch.program {
-        Some(program) => program.clone(),
-        // The executable of this process, even if the file has been replaced since.
-        None if cfg!(target_os = "linux") => "/proc/self/exe".into(),
-        None => std::env::current_exe()?,
-    };
-    let mut command = Command::new(program);
-    // Renamed, so that `pkill harness` does not kill it.
-    command.arg0("warden").arg("warden").current_dir("/");
-    command.env_remove(RUN_VARIABLE).env_remove(NODE_VARIABLE);
-    command.stdin(Stdio::from(OwnedFd::from(its))).stdout(Stdio::null()).stderr(Stdio::inherit());
-    // SAFETY: between fork and exec only setsid(2), signal(2), getrlimit(2) and setrlimit(2) are called,
-    // which are all async-signal-safe.
-    unsafe {
-        command.pre_exec(|| {
-            nix::unistd::setsid()?;
-            files::restore()?;
-            for ignored in warden::IGNORED {
-                signal(ignored, SigHandler::SigIgn)?;
-            }
-            Ok(())
-        });
-    }
-    Ok((command.spawn()?, own))
 }

@@ -34,16 +34,17 @@ mod error;
 pub mod files;
 mod handle;
 mod life;
+mod local;
 mod log;
 pub mod ports;
 mod process;
+mod processes;
 pub mod remote;
 pub mod sandbox;
 mod sleepers;
-mod stray;
 mod terminal;
+mod tracing;
 pub mod warden;
-mod watch;
 mod wire;
 
 use std::collections::BTreeMap;
@@ -55,10 +56,11 @@ use std::time::Instant;
 pub use cpu_waits::CpuWaits;
 pub use error::{ClusterError, PortError};
 pub use handle::Cluster;
+pub use local::list_descendants;
 pub use log::{Forbidden, LogLine, LogStats, LoggedError, MAX_LINE_BYTES, Mark, RING_LINES};
 pub use nix::sys::signal::Signal;
 pub use process::{Process, ProcessTable};
-pub use stray::list_descendants;
+pub use tracing::{Change, Tracing};
 
 /// Number of last log lines in [`NodeEvent::Exited`].
 pub const EXIT_LOG_LINES: usize = 20;

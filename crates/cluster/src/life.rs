@@ -1,33 +1,25 @@
 //! State of the nodes, shared by the threads of a [`Cluster`](super::Cluster).
 
 use std::collections::BTreeMap;
-use std::os::unix::net::UnixStream;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::mpsc::Sender;
 use std::time::{Duration, Instant};
 
-use nix::sys::signal::{Signal, kill};
+use nix::sys::signal::Signal;
 use parking_lot::{Condvar, Mutex, MutexGuard};
 
+use super::EXIT_LOG_LINES;
 use super::drain::Drain;
 use super::error::ClusterError;
-use super::process::{self, Pid, Process, ProcessTable};
-use super::wire::{self, Request};
+use super::process::Pid;
 use super::{ExitStatus, NodeEvent, NodeSpec};
 use crate::log::Log;
-use crate::remote::Session;
 
 /// State shared by the cluster's handle and its watch threads.
 #[derive(Debug)]
 pub(crate) struct ClusterState {
-    /// The value of `HARNESS_RUN` in the environment of the run's processes.
-    pub(crate) mark: String,
-    pub(crate) warden: Pid,
-    pub(crate) requests: Mutex<UnixStream>,
     pub(crate) nodes: BTreeMap<String, NodeProcess>,
-    /// Where each of `nodes` runs; empty if they run here.
-    pub(crate) hosts: BTreeMap<String, Arc<Session>>,
     pub(crate) events: Sender<NodeEvent>,
     /// Set on shutdown: ends of nodes are no longer reported.
     pub(crate) closing: AtomicBool,
@@ -139,48 +131,40 @@ impl ClusterState {
         }
         Ok(())
     }
+}
 
-    pub(crate) fn request(&self, request: &Request, fds: &[std::os::fd::RawFd]) -> std::io::Result<()> {
-        let stream = self.requests.lock();
-        wire::send(&stream, request, fds)
+/// Time limit for completing the log of an ended node.
+pub(crate) const DRAIN_LIMIT: Duration = Duration::from_millis(500);
+
+/// Completes the log of a node of which no process is left, and reports its end. `release` lets its pid be used again.
+pub(crate) fn report_exit(
+    shared: &ClusterState,
+    id: &str,
+    (pid, status, at): (Pid, ExitStatus, Instant),
+    (asked, left_behind): (bool, usize),
+    release: impl FnOnce(),
+) {
+    let Some(node) = shared.nodes.get(id) else { return };
+    let drain = node.lock().drain.take();
+    if let Some(drain) = drain {
+        drain.wait(DRAIN_LIMIT);
     }
-
-    /// The node's living processes according to the current process table.
-    pub(crate) fn processes(&self, node: &NodeProcess, leader: Pid) -> Vec<Process> {
-        self.processes_in(&ProcessTable::default(), node, leader)
-    }
-
-    /// The same according to `table`.
-    pub(crate) fn processes_in(&self, table: &ProcessTable, node: &NodeProcess, leader: Pid) -> Vec<Process> {
-        if !self.hosts.is_empty() {
-            return Vec::new();
-        }
-        let mut found = process::of_node(table.rows(), self.warden, leader, &self.mark, &node.spec.id);
-        found.retain(Process::is_alive);
-        found
-    }
-
-    /// Kills all processes of the run except the warden until none is left. Returns the survivors at the deadline.
-    ///
-    /// The warden may have ended but must not have been reaped: its pid identifies the run.
-    pub(crate) fn sweep(&self, deadline: Instant) -> Vec<Pid> {
-        loop {
-            let mut left = process::of_run(&process::table(), self.warden, &self.mark);
-            left.retain(Process::is_alive);
-            let pids: Vec<Pid> = left.iter().map(|process| process.pid).collect();
-            if pids.is_empty() || Instant::now() >= deadline {
-                return pids;
-            }
-            for pid in pids {
-                send(pid, Signal::SIGKILL);
-            }
-            std::thread::sleep(Duration::from_millis(2));
-        }
+    let rest = match left_behind {
+        0 => String::new(),
+        1 => "; a process it left behind was killed".to_owned(),
+        count => format!("; {count} processes it left behind were killed"),
+    };
+    node.log.remark(&format!("ended, pid {pid}: {status}{rest}"));
+    node.log.close_off();
+    let log_tail = node.log.last_words(EXIT_LOG_LINES);
+    release();
+    node.update(|life| life.stage = Stage::Ended(status));
+    if !shared.closing.load(Ordering::Acquire) {
+        let (node, pid) = (id.to_owned(), pid.cast_unsigned());
+        // Fails only if there is no receiver any more.
+        let _ = shared.events.send(NodeEvent::Exited { node, pid, status, at, asked, left_behind, log_tail });
     }
 }
 
-/// Sends a signal to one process. Errors are ignored: the process may have ended, and one that cannot be
-/// signalled is found again in the next process table.
-pub(crate) fn send(pid: Pid, signal: Signal) {
-    let _ = kill(nix::unistd::Pid::from_raw(pid), signal);
-}
+/// How long the warden may take to start, and to answer a start request. Far longer than a healthy machine needs.
+pub(crate) const ANSWER_LIMIT: Duration = Duration::from_secs(30);

@@ -11,6 +11,7 @@ use socket2::{Domain, Socket, Type};
 
 use super::claim::Claim;
 use super::error::PortError;
+use network::socket_table::{LISTEN, held_by, table};
 
 /// Lowest port chosen automatically.
 const LOWEST: u16 = 10_000;
@@ -144,36 +145,15 @@ fn is_free(port: u16, patient: bool) -> bool {
     stream && (patient || everywhere.into_iter().all(|host| bind(host, Type::DGRAM).is_ok()))
 }
 
-#[cfg(target_os = "linux")]
 fn ephemeral_start() -> u16 {
     let range = std::fs::read_to_string("/proc/sys/net/ipv4/ip_local_port_range").unwrap_or_default();
     range.split_ascii_whitespace().next().and_then(|low| low.parse().ok()).unwrap_or(EPHEMERAL)
 }
 
-#[cfg(not(target_os = "linux"))]
-fn ephemeral_start() -> u16 {
-    EPHEMERAL
-}
-
 /// The process that listens on a TCP port, such as `python3 (pid 4711)`, if known.
-#[cfg(target_os = "linux")]
 pub fn holder(port: u16) -> Option<String> {
-    let tables =
-        ["/proc/net/tcp", "/proc/net/tcp6"].map(|path| std::fs::read_to_string(path).unwrap_or_default());
-    let inodes: Vec<String> = tables
-        .iter()
-        .flat_map(|table| table.lines().skip(1))
-        .filter_map(|line| listening_inode(line, port))
-        .map(|inode| format!("socket:[{inode}]"))
-        .collect();
-    if inodes.is_empty() {
-        return None;
-    }
-    let holds = |pid: &super::process::Pid| {
-        let fds = std::fs::read_dir(format!("/proc/{pid}/fd")).into_iter().flatten().flatten();
-        fds.filter_map(|fd| std::fs::read_link(fd.path()).ok())
-            .any(|target| inodes.iter().any(|inode| target.as_os_str() == inode.as_str()))
-    };
+    let socket = table("tcp").ok()?.into_iter().find(|it| it.state == LISTEN && it.local.port() == port)?;
+    let holds = |pid: &i32| held_by(pid.cast_unsigned()).contains(&socket.inode);
     let pid = super::process::table().into_iter().map(|process| process.pid).find(holds);
     Some(match pid {
         Some(pid) => {
@@ -182,20 +162,6 @@ pub fn holder(port: u16) -> Option<String> {
         }
         None => "a process of another user".into(),
     })
-}
-
-/// Not available on this system.
-#[cfg(not(target_os = "linux"))]
-pub fn holder(_port: u16) -> Option<String> {
-    None
-}
-
-/// The socket inode in a line of /proc/net/tcp (proc_net(5)), if it listens on the port.
-#[cfg(target_os = "linux")]
-fn listening_inode(line: &str, port: u16) -> Option<&str> {
-    let fields: Vec<&str> = line.split_ascii_whitespace().collect();
-    let local = u16::from_str_radix(fields.get(1)?.rsplit_once(':')?.1, 16).ok()?;
-    (local == port && *fields.get(3)? == "0A").then(|| fields.get(9).copied())?
 }
 
 #[cfg(test)]

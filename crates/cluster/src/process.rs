@@ -5,6 +5,9 @@
 use std::collections::{HashMap, HashSet};
 use std::time::Duration;
 
+#[cfg(target_os = "linux")]
+use procfs_core::{FromRead as _, process::Stat};
+
 pub(crate) type Pid = libc::pid_t;
 
 /// Environment variable with the run's mark: identifies processes that left their group, session and parent.
@@ -59,7 +62,7 @@ pub(crate) fn table() -> Vec<Process> {
 
 #[cfg(target_os = "linux")]
 pub(crate) fn lookup(pid: Pid) -> Option<Process> {
-    parse_stat(&std::fs::read(format!("/proc/{pid}/stat")).ok()?)
+    read_stat(format!("/proc/{pid}/stat"))
 }
 
 /// Whether a process executes no user code: it is dead, stopped by a tracer, or a stop signal has reached it.
@@ -87,8 +90,7 @@ pub(crate) fn is_busy(process: &Process) -> bool {
 #[cfg(target_os = "linux")]
 fn threads(pid: Pid) -> Vec<Process> {
     let Ok(tasks) = std::fs::read_dir(format!("/proc/{pid}/task")) else { return Vec::new() };
-    let stat = |task: std::fs::DirEntry| parse_stat(&std::fs::read(task.path().join("stat")).ok()?);
-    tasks.flatten().filter_map(stat).collect()
+    tasks.flatten().filter_map(|task| read_stat(task.path().join("stat"))).collect()
 }
 
 #[cfg(target_os = "linux")]
@@ -96,19 +98,10 @@ fn threads_are_still(threads: &[Process]) -> bool {
     threads.iter().any(|thread| thread.state == 'T') || threads.iter().all(Process::is_still)
 }
 
-/// Parses `pid (comm) state ppid pgrp session …`; comm can contain spaces, parentheses and newlines.
 #[cfg(target_os = "linux")]
-fn parse_stat(stat: &[u8]) -> Option<Process> {
-    let text = String::from_utf8_lossy(stat);
-    let (head, tail) = text.rsplit_once(')')?;
-    let mut fields = tail.split_ascii_whitespace();
-    Some(Process {
-        pid: head.split_once(' ')?.0.parse().ok()?,
-        state: fields.next()?.chars().next()?,
-        parent: fields.next()?.parse().ok()?,
-        group: fields.next()?.parse().ok()?,
-        session: fields.next()?.parse().ok()?,
-    })
+fn read_stat(path: impl AsRef<std::path::Path>) -> Option<Process> {
+    let Stat { pid, ppid: parent, pgrp: group, session, state, .. } = Stat::from_file(path).ok()?;
+    Some(Process { pid, parent, group, session, state })
 }
 
 /// Whether the process was started with `RUN_VARIABLE=run` and, if given, `NODE_VARIABLE=node`.
@@ -142,21 +135,12 @@ fn environment(pid: Pid) -> Option<Vec<u8>> {
     }
 }
 
-/// Length of a process's environment, from its start and end addresses (`env_start` and `env_end`, fields 50
-/// and 51 of proc_pid_stat(5)); `None` for a dead process. During execve(2) these are invalid until `endcode`
-/// (field 27) is set; `u64::MAX` is returned until then.
+/// Length of a process's environment; `None` for a dead process. During execve(2) its addresses are invalid until `endcode` is set
+/// (proc_pid_stat(5)), and `u64::MAX` is returned.
 #[cfg(target_os = "linux")]
 fn environment_bytes(pid: Pid) -> Option<u64> {
-    let stat = std::fs::read(format!("/proc/{pid}/stat")).ok()?;
-    let text = String::from_utf8_lossy(&stat);
-    let (_, tail) = text.rsplit_once(')')?;
-    let fields: Vec<&str> = tail.split_ascii_whitespace().collect();
-    if matches!(fields.first(), Some(&("Z" | "X" | "x"))) {
-        return None;
-    }
-    let field =
-        |number: usize| fields.get(number - 3).and_then(|field| field.parse::<u64>().ok()).unwrap_or(0);
-    Some(if field(27) == 0 { u64::MAX } else { field(51).saturating_sub(field(50)) })
+    let stat = Stat::from_file(format!("/proc/{pid}/stat")).ok().filter(|it| !"ZXx".contains(it.state))?;
+    Some(if stat.endcode == 0 { u64::MAX } else { stat.env_end?.saturating_sub(stat.env_start?) })
 }
 
 #[cfg(not(target_os = "linux"))]
@@ -298,14 +282,6 @@ pub(crate) fn peek_end(pid: Pid) -> std::io::Result<Option<(Option<i32>, Option<
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    #[test]
-    #[cfg(target_os = "linux")]
-    fn a_process_name_with_parentheses_and_newlines_is_parsed() {
-        let process = parse_stat(b"42 (a) R 1 (b\n) S 7 42 40 0 -1").unwrap();
-        assert_eq!(process, Process { pid: 42, parent: 7, group: 42, session: 40, state: 'S' });
-        assert_eq!(parse_stat(b"42 (half"), None);
-    }
 
     #[test]
     #[cfg(target_os = "linux")]

@@ -44,17 +44,6 @@ pub static BANK: Load = Load {
         let has_moved = |place| OPEN.input.member(op.output(), place) != Value::int(FIRST_BALANCE);
         *op.f == *READ.name && (0..ACCOUNTS.len()).any(has_moved)
     },
-    checks: &[
-        "availability",
-        "served",
-        "always-served",
-        "recovery",
-        "crashes",
-        "forbidden-lines",
-        "assertions",
-        "bank",
-        "bank-total",
-    ],
     ..Load::DEFAULT
 };
 

@@ -20,21 +20,6 @@ pub static BROADCAST: Load = Load {
     keys: Keys::Absent,
     generator: |settings| Box::new(Sender { size: settings.size }),
     replica: Replica::Deliveries,
-    checks: &[
-        "leader",
-        "availability",
-        "served",
-        "always-served",
-        "recovery",
-        "crashes",
-        "forbidden-lines",
-        "assertions",
-        "total-order",
-        "same-order",
-        "causal-order",
-        "fifo-order",
-        "any-order",
-    ],
     ..Load::DEFAULT
 };
 

@@ -9,7 +9,7 @@ use parking_lot::{Mutex, MutexGuard};
 use histories::history::Value;
 use histories::seed::Rng;
 
-use crate::custom::Earlier;
+use crate::custom::draw::Earlier;
 
 /// The number of keys in use, if they are replaced after a number of writes and the workload does not say.
 pub const LIVE_KEYS: u32 = 10;

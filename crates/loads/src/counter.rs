@@ -23,20 +23,6 @@ pub static COUNTER: Load = Load {
     },
     // A counter that does not exist yet is 0.
     parts: |sum| vec![if sum.is_nil() { Value::int(0) } else { sum.clone() }],
-    checks: &[
-        "availability",
-        "served",
-        "always-served",
-        "replies",
-        "goals",
-        "recovery",
-        "crashes",
-        "forbidden-lines",
-        "assertions",
-        "linearizability",
-        "counter",
-        "counter-visible",
-    ],
     ..Load::DEFAULT
 };
 

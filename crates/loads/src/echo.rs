@@ -20,18 +20,6 @@ pub static ECHO: Load = Load {
     replica: Replica::Nothing,
     // Nothing is stored.
     shows_change: |_| true,
-    checks: &[
-        "availability",
-        "served",
-        "always-served",
-        "replies",
-        "goals",
-        "recovery",
-        "crashes",
-        "forbidden-lines",
-        "assertions",
-        "echo",
-    ],
     describe,
     ..Load::DEFAULT
 };

@@ -47,21 +47,6 @@ pub static KAFKA: Load = Load {
     catch_up: Some(|settings| Box::new(Consumer::new(&settings.common))),
     replica: Replica::Nothing,
     shows_change: |op| *op.f == *POLL.name && !offsets::highest(op.output()).is_empty(),
-    checks: &[
-        "availability",
-        "served",
-        "always-served",
-        "replies",
-        "goals",
-        "recovery",
-        "crashes",
-        "forbidden-lines",
-        "assertions",
-        "kafka",
-        "listed-offsets",
-        "committed-offsets",
-        "committed-visible",
-    ],
     describe,
     ..Load::DEFAULT
 };

@@ -35,5 +35,10 @@ pub use inputs::{Inputs, Values};
 pub use load::{Load, Replica};
 pub use op::{Effect, OpSpec, Shape};
 pub use record::RunRecord;
-pub use registry::{IMPLIED, LOADS, find, guess, judged_by, names, spec, spec_in};
+pub use registry::{IMPLIED, LOADS, OF_MAELSTROM, find, guess, names, spec, spec_in};
 pub use steps::{Action, Step, Style};
+
+pub use self::{
+    bank::BANK, broadcast::BROADCAST, counter::COUNTER, custom::CUSTOM, echo::ECHO, kafka::KAFKA, lock::LOCK,
+    log::LOG, queue::QUEUE, register::REGISTER, set::SET, txn::TXN, unique_ids::UNIQUE_IDS,
+};

@@ -5,7 +5,8 @@ use std::sync::Arc;
 
 use histories::history::{History, Keys, Op, Value};
 
-use crate::custom::{Declaration, Drawer};
+use crate::custom::declaration::Declaration;
+use crate::custom::drawer::Drawer;
 use crate::generator::{CatchUp, Generator, Invoke, Settings, WritesAndReads};
 use crate::inputs::Inputs;
 use crate::op::{OpSpec, Shape};
@@ -55,10 +56,8 @@ pub struct Load {
     /// Whether a successful operation shows something that an earlier one changed. A system that stores nothing gives no
     /// such answer.
     pub shows_change: fn(&Op) -> bool,
-    /// The names of the checks that can judge it.
-    pub checks: &'static [&'static str],
-    /// Operations that only some of these checks understand, with their names.
-    pub only_for: &'static [(&'static OpSpec, &'static [&'static str])],
+    /// Its writes that have a condition, which not all of its checks understand.
+    pub conditional: &'static [&'static OpSpec],
     /// The value that reports show for an operation. Where it is shortened, it must still differ from those of the
     /// operations that are shown beside it, if their values do.
     pub describe: fn(&Op, &[&Op]) -> Value,
@@ -113,8 +112,7 @@ impl Load {
         replica: Replica::Answers,
         parts: |output| vec![output.clone()],
         shows_change: |op| op.input().is_nil() && !is_blank(op.output()),
-        checks: &[],
-        only_for: &[],
+        conditional: &[],
         describe: |op, _| op.value.clone(),
         custom: None,
     };
@@ -198,11 +196,6 @@ impl Load {
     /// The operations of its set-up.
     pub fn setup_ops(&self) -> Vec<&'static OpSpec> {
         self.setup_of(&Settings::default(), &[Arc::default()]).iter().map(|invoke| invoke.op).collect()
-    }
-
-    /// Its operations that the check of this name does not understand, although it can judge the others.
-    pub fn unknown_to(&self, check: &str) -> impl Iterator<Item = &'static OpSpec> {
-        self.only_for.iter().filter(move |(_, checks)| !checks.contains(&check)).map(|(op, _)| *op)
     }
 
     pub fn op_names(&self) -> Vec<&'static str> {

@@ -33,17 +33,6 @@ pub static LOCK: Load = Load {
     replica: Replica::Nothing,
     // Nothing reads a lock. A system that forgets its holder lets the next client in, which the checks find.
     shows_change: |_| true,
-    checks: &[
-        "availability",
-        "served",
-        "always-served",
-        "recovery",
-        "crashes",
-        "forbidden-lines",
-        "assertions",
-        "lock",
-        "fencing",
-    ],
     ..Load::DEFAULT
 };
 

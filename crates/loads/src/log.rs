@@ -22,19 +22,6 @@ pub static LOG: Load = Load {
     final_ops: |topic, _| vec![Invoke::new(&HISTORY, topic, Value::Nil)],
     replica: Replica::Logs,
     shows_change: |op| !op.shown_entries().is_empty(),
-    checks: &[
-        "leader",
-        "availability",
-        "served",
-        "always-served",
-        "recovery",
-        "crashes",
-        "forbidden-lines",
-        "assertions",
-        "log",
-        "majority-writes",
-        "watch",
-    ],
     describe,
     ..Load::DEFAULT
 };

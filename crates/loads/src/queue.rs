@@ -21,19 +21,5 @@ pub static QUEUE: Load = Load {
     final_ops: |key, _| vec![Invoke::new(&DEQUEUE, key, Value::Nil)],
     replica: Replica::Drained,
     shows_change: |op| *op.f == *DEQUEUE.name && !op.output().is_nil(),
-    checks: &[
-        "availability",
-        "served",
-        "always-served",
-        "recovery",
-        "crashes",
-        "forbidden-lines",
-        "assertions",
-        "linearizability",
-        "queue",
-        "at-least-once",
-        "at-most-once",
-        "queue-order",
-    ],
     ..Load::DEFAULT
 };

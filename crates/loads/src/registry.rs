@@ -4,27 +4,31 @@ use histories::history::{History, Value};
 
 use crate::load::{Load, OTHER};
 use crate::op::{OpSpec, Shape};
+use crate::{
+    bank::BANK, broadcast::BROADCAST, counter::COUNTER, custom::CUSTOM, echo::ECHO, kafka::KAFKA, lock::LOCK,
+    log::LOG, queue::QUEUE, register::REGISTER, set::SET, txn::TXN, unique_ids::UNIQUE_IDS,
+};
 
 /// All loads, in the order of messages.
 pub static LOADS: &[&Load] = &[
     // The first is the default.
-    &crate::register::REGISTER,
-    &crate::broadcast::BROADCAST,
-    &crate::log::LOG,
-    &crate::set::SET,
-    &crate::counter::COUNTER,
-    &crate::queue::QUEUE,
-    &crate::lock::LOCK,
-    &crate::bank::BANK,
-    &crate::unique_ids::UNIQUE_IDS,
-    &crate::txn::TXN,
-    &crate::kafka::KAFKA,
-    &crate::echo::ECHO,
-    &crate::custom::CUSTOM,
+    &REGISTER,
+    &BROADCAST,
+    &LOG,
+    &SET,
+    &COUNTER,
+    &QUEUE,
+    &LOCK,
+    &BANK,
+    &UNIQUE_IDS,
+    &TXN,
+    &KAFKA,
+    &ECHO,
+    &CUSTOM,
 ];
 
 /// The loads whose operations a protocol file may define without naming its `kind`. They share no name of an operation.
-pub static IMPLIED: [&Load; 3] = [&crate::register::REGISTER, &crate::broadcast::BROADCAST, &crate::log::LOG];
+pub static IMPLIED: [&Load; 3] = [&REGISTER, &BROADCAST, &LOG];
 
 pub fn names() -> Vec<&'static str> {
     LOADS.iter().map(|load| load.name).collect()
@@ -34,17 +38,16 @@ pub fn find(name: &str) -> Option<&'static Load> {
     LOADS.iter().copied().find(|load| load.name == name)
 }
 
-/// The loads that the check of this name can judge.
-pub fn judged_by(check: &str) -> impl Iterator<Item = &'static Load> {
-    LOADS.iter().copied().filter(move |load| load.checks.contains(&check))
-}
+/// The loads for which Maelstrom has a workload.
+pub static OF_MAELSTROM: &[&Load] = &[&REGISTER, &SET, &COUNTER, &UNIQUE_IDS, &TXN, &KAFKA, &ECHO];
 
-/// The likely load of a history that does not name its own: one that has its first change and, if there is a choice, all its
-/// checks and the form of its first answer.
+/// The likely load of a history that does not name its own: one that has its first change and, if there is a choice, a
+/// check of its name and the form of its first answer.
 pub fn guess(history: &History) -> &'static Load {
     let change = history.ops.iter().find(|op| spec(&op.f).mutates());
+    let change = change.or_else(|| history.ops.iter().find(|op| op.is_load()));
     let has_change = |load: &Load| change.is_none_or(|op| load.op(&op.f).is_some());
-    let has_checks = |load: &Load| history.asked.keys().all(|check| load.checks.contains(&check.as_str()));
+    let has_checks = |load: &Load| history.asked.keys().any(|check| check.starts_with(load.name));
     let has_answer = |load: &Load| {
         let is_read = |f: &str| load.op(f).is_some_and(|op| !op.mutates());
         let read = history.ops.iter().find(|op| op.is_ok() && is_read(&op.f) && !op.output().is_nil());

@@ -28,20 +28,6 @@ pub static SET: Load = Load {
     },
     final_ops: |key, _| vec![Invoke::new(&READ, key, Value::Nil)],
     parts: in_order,
-    checks: &[
-        "availability",
-        "served",
-        "always-served",
-        "replies",
-        "goals",
-        "recovery",
-        "crashes",
-        "forbidden-lines",
-        "assertions",
-        "linearizability",
-        "set",
-        "set-visible",
-    ],
     describe,
     ..Load::DEFAULT
 };

@@ -22,17 +22,5 @@ pub static UNIQUE_IDS: Load = Load {
     replica: Replica::Nothing,
     // An id that differs from all others is all that there is to see.
     shows_change: |_| true,
-    checks: &[
-        "availability",
-        "served",
-        "always-served",
-        "replies",
-        "goals",
-        "recovery",
-        "crashes",
-        "forbidden-lines",
-        "assertions",
-        "unique-ids",
-    ],
     ..Load::DEFAULT
 };

@@ -7,6 +7,7 @@ use std::net::SocketAddr;
 use super::error::NetworkError;
 use super::sockets::Sockets;
 use super::state::Core;
+use crate::socket_table::held_by;
 
 /// How often the owner of a socket is searched for: its process may be newer than the process list.
 #[cfg(target_os = "linux")]
@@ -123,7 +124,7 @@ impl Bypass {
         let mut found = 0;
         for (id, pids) in processes() {
             let Some(from) = self.addresses.ids.iter().position(|known| *known == id) else { continue };
-            for inode in pids.into_iter().flat_map(sockets_of) {
+            for inode in pids.into_iter().flat_map(held_by) {
                 let Some(&(address, to, link_of)) = suspects.get(&inode) else { continue };
                 // The owner is known: no further searches.
                 suspects.remove(&inode);
@@ -164,16 +165,4 @@ impl Bypass {
         report.address = address;
         report.link_of = link_of.map(|owner| ids[owner].clone());
     }
-}
-
-/// Inodes of the sockets that a process holds; empty if the process has exited.
-#[cfg(target_os = "linux")]
-fn sockets_of(pid: u32) -> Vec<u32> {
-    let Ok(entries) = std::fs::read_dir(format!("/proc/{pid}/fd")) else { return Vec::new() };
-    entries
-        .filter_map(|entry| {
-            let target = std::fs::read_link(entry.ok()?.path()).ok()?;
-            target.to_str()?.strip_prefix("socket:[")?.strip_suffix(']')?.parse().ok()
-        })
-        .collect()
 }

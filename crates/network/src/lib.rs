@@ -38,6 +38,7 @@ pub mod machine;
 mod port;
 mod rebind;
 pub mod router;
+pub mod socket_table;
 mod sockets;
 mod state;
 mod tcp;

@@ -109,7 +109,7 @@ impl Results {
                 .collect(),
             power,
             fsync_tested,
-            ran_already: run.ran_already,
+            ran_already: !run.backend.has(checks::Capability::Processes),
             suspended_ms: run.suspended_ms(),
             bypasses,
             notes,

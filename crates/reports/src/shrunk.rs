@@ -89,7 +89,7 @@ pub struct Runs {
 pub fn command(results: &Results) -> Option<String> {
     let is_violated = results.failing_checks().any(|check| !check.violations.is_empty());
     let can_return = results.verdict == Verdict::Invalid && is_violated && !results.rerun.is_empty();
-    let folder = results.folder.as_ref().filter(|_| can_return && !results.ran_already)?;
+    let folder = results.folder.as_ref().filter(|_| can_return)?;
     Some(format!("harness shrink {}", shell_words::quote(folder)))
 }
 

@@ -3,10 +3,12 @@
 use std::path::PathBuf;
 use std::time::Instant;
 
+use serde::{Deserialize, Serialize};
+
 use crate::settings::Point;
 
 /// What a power loss has changed.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Loss {
     /// Sorted by path.
     pub files: Vec<LostFile>,
@@ -15,13 +17,14 @@ pub struct Loss {
 }
 
 /// A file that has lost data.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct LostFile {
     /// Its last name before the cut.
     pub path: PathBuf,
     /// How many bytes were cut off or have their old value again.
     pub bytes: u64,
-    /// `None` if the node has never synced it.
+    /// `None` if the node has never synced it. It means nothing on another machine.
+    #[serde(skip)]
     pub last_synced: Option<Instant>,
     /// The bytes that were there before the cut and are not afterwards; at most the last 4 MiB. A stretch goes on across one or
     /// two bytes that happen to equal the old ones, and a zero byte separates two stretches.
@@ -29,7 +32,7 @@ pub struct LostFile {
 }
 
 /// A change of a name that was undone, or one that ext4 keeps in order with those.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum LostName {
     /// The file or folder is gone.
     Created(PathBuf),
@@ -44,7 +47,7 @@ pub enum LostName {
 }
 
 /// Totals since the tracer was started.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Counts {
     /// Writes to files that are subject to faults.
     pub writes: u64,

@@ -87,7 +87,7 @@ impl Point {
 }
 
 /// The state of a node's disk. The default is a healthy one.
-#[derive(Clone, Copy, Debug, Default, PartialEq)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct Disk {
     /// Syncs fail with EIO, and the data stays unsynced. So do writes to files opened with `O_SYNC` or `O_DSYNC`.
     pub syncs_fail: bool,
@@ -99,7 +99,7 @@ pub struct Disk {
 }
 
 /// How wrong a node's clocks are. The default is a right wall clock.
-#[derive(Clone, Copy, Debug, Default, PartialEq)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct Skew {
     /// Added to the wall clock.
     pub jump_ns: i64,

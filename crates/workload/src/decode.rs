@@ -160,11 +160,13 @@ pub(super) fn decode_changed(
         // It need not be there.
         let _ = config::unset(&mut root, name);
     }
-    if let Some(refusal) = overrides.started_by.and_then(|command| sections::at::refuse(&root, command)) {
+    if let Some(refusal) =
+        overrides.started_by.and_then(|command| sections::unmet::of_command(&root, command))
+    {
         return Err(WorkloadErrors { source, list: vec![refusal] });
     }
-    let runs_already = sections::at::replace_nodes(&mut root);
-    other_nodes::follow(&mut root, &before, runs_already || !assumed.is_empty());
+    let are_replaced = sections::at::replace_nodes(&mut root);
+    other_nodes::follow(&mut root, &before, are_replaced || !assumed.is_empty());
     let now = ids(&root);
     sections::matrix::choose(&mut root, overrides);
     vars::override_vars(&mut root, overrides, &mut problems);
@@ -359,17 +361,13 @@ fn decode_all(root: &Table, path: &Path, overrides: &Overrides, sink: &Sink<'_>)
         None if has_checkers => Some(Vec::new()),
         _ => section(&top, "checks", &names, "convergence = \"required\"").and_then(|all| {
             let section = all.without(&names[CHECKS.len()..]);
-            if let (Some(load), true) = (&load, protocol.is_some_and(|protocol| protocol.fails_over())) {
-                program::refuse_checks_of_nodes(&section, load);
-            }
+
             if let Some((load, protocol)) = load.as_ref().zip(protocol) {
                 watches::refuse_check(&section, load, protocol);
             }
             let mut specs = cluster.iter().chain(groups.iter().map(|group| &group.spec));
             let is_unsearched = specs.all(|spec| spec.forbid_in_log.is_empty());
-            roster
-                .iter()
-                .for_each(|roster| sections::nodes::refuse_checks(&section, (roster, &groups), &faults));
+
             let asked = section.field(checks::FORBIDDEN_LINES.name);
             if let Some(field) = asked.filter(|_| is_unsearched && sink.count() == 0) {
                 field
@@ -397,6 +395,7 @@ fn decode_all(root: &Table, path: &Path, overrides: &Overrides, sink: &Sink<'_>)
         seed,
         file: path.to_owned(),
         is_from_flags: false,
+        is_built_in: config::built_in::workloads().any(|(_, text)| text == sink.source.text),
         vars: vars?,
         cluster: cluster?,
         groups,
@@ -418,8 +417,8 @@ fn decode_all(root: &Table, path: &Path, overrides: &Overrides, sink: &Sink<'_>)
         assumed: Vec::new(),
         resolved: String::new(),
     };
-    if let Some(protocol) = protocol.filter(|_| workload.runs_already()) {
-        sections::at::check(&top, &workload, protocol);
+    if let Some(protocol) = protocol {
+        sections::unmet::check(&top, &workload, protocol);
     }
     if workload.does(Harm::LosesUnsynced) {
         workload.imply_recovery(CheckMode::Required);

@@ -25,6 +25,7 @@ use histories::history::routed::Goals;
 use histories::history::{Durability, Harm, Maintenance, Tie};
 use network::router::{Latency, Moment};
 
+mod backend;
 mod bounded;
 mod command;
 mod compose;
@@ -51,6 +52,7 @@ pub use layout::{Layout, NodeFacts, PeerFacts, Situation, authority};
 pub use plain::PlainWorkload;
 pub use render::{RenderError, RenderedNode, render_command, render_node, render_node_in, render_setup};
 pub use sections::client::ELECTION_PROBE;
+pub use sections::unmet::{OF_KEYS, OF_NODES};
 pub use template::TemplateError;
 
 /// The word for whichever node leads when the request is due.
@@ -76,8 +78,15 @@ pub struct Overrides {
     pub cell: Vec<(String, String)>,
     /// Whether `[[fault]]`, `[chaos]` and `[[request]]` are left out, whatever they say.
     pub ignores_faults: bool,
-    /// The subcommand, if it has to start the nodes by itself, and so refuses `cluster.at`.
-    pub started_by: Option<&'static str>,
+    /// The subcommand, if it does not work with every backend.
+    pub started_by: Option<&'static Command>,
+}
+
+/// A subcommand, and what a run must offer for it.
+#[derive(Debug, PartialEq, Eq)]
+pub struct Command {
+    pub name: &'static str,
+    pub needs: &'static [checks::Capability],
 }
 
 /// A variable of `[matrix]` and its values.
@@ -93,16 +102,6 @@ impl Workload {
     /// Whether the check `name` needs to see `need`. A checker of the user's needs nothing, whatever its name.
     pub fn check_needs(&self, name: &str, need: checks::Need) -> bool {
         checks::find_beside(&self.checkers, name).is_some_and(|check| check.needs.contains(&need))
-    }
-
-    /// Whether its cluster runs already, so that no node is started.
-    pub fn runs_already(&self) -> bool {
-        !self.cluster.at.is_empty()
-    }
-
-    /// Whether its nodes run on other machines.
-    pub fn has_hosts(&self) -> bool {
-        !self.cluster.hosts.is_empty()
     }
 
     /// Whether one of its faults does this to a machine.
@@ -158,8 +157,10 @@ impl Workload {
     /// Adds the user's checkers, the checks of every run, and the one that `forbid-in-log` asks for, unless the file gives them a mode.
     fn imply_checks(&mut self) {
         let own = self.checkers.iter().map(|checker| (&*checker.name, CheckMode::Required));
-        let is_observed = !self.runs_already();
-        let always = checks::CHECKS.iter().filter(|check| check.is_of_every_run && is_observed);
+        let offer = self.offer();
+        let always = checks::CHECKS
+            .iter()
+            .filter(|check| check.is_of_every_run && offer.obstacle(check.requires).is_none());
         let searched = self.layout().specs().any(|spec| !spec.forbid_in_log.is_empty());
         let of_logs = searched.then_some((checks::FORBIDDEN_LINES.name, CheckMode::Required));
         for (implied, mode) in own.chain(always.map(|check| (check.name, CheckMode::Optional))).chain(of_logs)
@@ -208,6 +209,8 @@ pub struct Workload {
     pub file: PathBuf,
     /// Whether `harness maelstrom` has made it from its flags, so that the user has no file to change.
     pub is_from_flags: bool,
+    /// Whether its text is that of a built-in workload, whose commands the user has not chosen.
+    pub is_built_in: bool,
     /// `[vars]` in force, rendered.
     pub vars: BTreeMap<String, String>,
     /// `[cluster]`

@@ -11,6 +11,7 @@ use super::command::{CommandError, OWN_FILE, absolute_words, absolute_words_if, 
 use super::layout::{Layout, NodeFacts, Situation};
 use super::template::{self, TemplateError};
 use super::{Action, ClusterSpec, NodeFile, SetupStep, Workload};
+use checks::Capability;
 
 /// The rendered templates of a node.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -233,7 +234,7 @@ pub(super) fn render_with(
     let text = template::render(&cluster.command, &values).map_err(|error| fail("cluster.command", error))?;
     let entrypoint = cluster.container.iter().map(|container| shell_words::join(&container.entrypoint) + " ");
     let text: String = entrypoint.chain([text]).collect();
-    let argv = if cluster.at.is_empty() { words(&text) } else { Ok(Vec::new()) };
+    let argv = if cluster.offer().has(Capability::Processes) { words(&text) } else { Ok(Vec::new()) };
     let argv = argv.map_err(|error| fail("cluster.command", error))?;
     // Quoted only in the command, which is split into words.
     values.insert("dir".to_owned(), Value::from(facts.dir.display().to_string()));
@@ -306,7 +307,7 @@ impl Workload {
     /// Whether `vars.node` starts one of the nodes that are part of this program.
     pub fn runs_bundled_nodes(&self) -> bool {
         let is_bundled = |command: &String| command.starts_with(&(harness_word() + " node "));
-        !self.runs_already() && self.vars.get("node").is_some_and(is_bundled)
+        self.offer().has(Capability::Processes) && self.vars.get("node").is_some_and(is_bundled)
     }
 }
 

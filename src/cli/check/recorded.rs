@@ -76,7 +76,7 @@ pub(super) fn on_history(
     judged.verdict = results.verdict;
     let history = &record.history;
     judged.text = show_text(file.name(), history, &results, style, args.verbose) + &pictures;
-    if history.sent.is_none() && !record.observed.declared.ran_already && history.contract.nodes.len() > 1 {
+    if history.sent.is_none() && !history.lives.is_empty() && history.contract.nodes.len() > 1 {
         notes.push(WITHOUT_MESSAGES.to_owned());
     }
     for note in &notes {

@@ -27,6 +27,8 @@ pub struct Program {
     /// Let the nodes use this machine's network, to reach a server on it or beyond
     #[arg(long)]
     pub host_network: bool,
+    #[command(flatten)]
+    pub isolation: crate::cli::isolation::IsolationArgs,
     /// The seed of all random choices
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u64).range(..=i64::MAX as u64))]
     pub seed: Option<u64>,

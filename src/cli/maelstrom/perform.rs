@@ -12,12 +12,10 @@ use super::translate::{self, Translated};
 use crate::cli::run::{command, print, typed};
 use crate::cli::{EXIT_BROKEN, EXIT_INTERRUPTED};
 use crate::run::engine::{self, Finished, Options};
-use crate::run::interrupt::Interrupt;
 use checks::{CheckMode, Verdict};
 use clients::client::maelstrom::Dialect;
 use histories::history::History;
 use loads::RunRecord;
-use network::machine;
 use reports::problems;
 use reports::progress::ProgressMode;
 use reports::results::Results;
@@ -39,7 +37,7 @@ pub enum Ending {
 /// Performs tests one after the other.
 pub struct Tester<'a> {
     program: &'a Program,
-    interrupt: Interrupt,
+    options: Options,
     /// That of the next test.
     seed: u64,
 }
@@ -47,16 +45,12 @@ pub struct Tester<'a> {
 impl<'a> Tester<'a> {
     /// Must be called before there is a second thread.
     pub fn new(program: &'a Program) -> Result<Self, Ending> {
-        // If private networks are not permitted, the run reports that.
-        if !program.host_network {
-            let _ = machine::prepare();
-        }
-        let interrupt = Interrupt::install().map_err(|error| {
-            eprintln!("error: cannot listen for signals: {error}");
+        let options = program.isolation.enter(!program.host_network, false).map_err(|(_, why)| {
+            eprintln!("error: {why}");
             Ending::Crashed
         })?;
         let seed = program.seed.unwrap_or_else(|| RandomState::new().build_hasher().finish() % 1_000_000_000);
-        Ok(Self { program, interrupt, seed })
+        Ok(Self { program, options, seed })
     }
 
     /// `goals`: keys and values of `maelstrom.goals`.
@@ -69,16 +63,8 @@ impl<'a> Tester<'a> {
             }
         };
         self.seed = self.seed.wrapping_add(1) & i64::MAX as u64;
-        let options = Options {
-            results: STORE.into(),
-            progress: ProgressMode::choose(false),
-            interrupt: self.interrupt.clone(),
-            rerun: String::new(),
-            cell: Vec::new(),
-            isolation: None,
-            hidden: Vec::new(),
-            ends_at: None,
-        };
+        let options =
+            Options { results: STORE.into(), progress: ProgressMode::choose(false), ..self.options.clone() };
         match engine::run(&workload, &options).and_then(|finished| self.report(finished, settings.workload)) {
             Ok(ending) => ending,
             Err(error) => {

@@ -2,9 +2,10 @@
 
 use std::path::PathBuf;
 
-use clap::{Args, ValueEnum};
+use clap::Args;
 
 use super::part::{Part, part};
+use crate::cli::isolation::IsolationArgs;
 use crate::cli::overrides::OverrideArgs;
 use checks::early::Awaited;
 
@@ -43,16 +44,8 @@ pub struct RunArgs {
     /// Show everything that was found, not only what fits on a screen; of several workloads, the progress and report of each
     #[arg(long, short, conflicts_with = "quiet")]
     pub verbose: bool,
-    /// Isolate nodes from other files, processes and networks: none; auto, as far as this system supports it; full,
-    /// the same with a warning about what is missing, but never as root
-    #[arg(long, value_enum, value_name = "MODE", default_value_t = IsolationMode::None)]
-    pub isolation: IsolationMode,
-    /// End with exit code 4 if full isolation is not supported
-    #[arg(long)]
-    pub require_isolation: bool,
-    /// With isolation: a folder that appears empty to nodes
-    #[arg(long, value_name = "DIR")]
-    pub hide: Vec<PathBuf>,
+    #[command(flatten)]
+    pub isolation: IsolationArgs,
     /// End a run at its first violation, and stop after the first run that is not valid
     #[arg(long)]
     pub fail_fast: bool,
@@ -80,19 +73,4 @@ impl RunArgs {
     pub(super) fn is_brief(&self) -> bool {
         !(self.verbose || self.json || self.quiet)
     }
-}
-
-/// How far nodes are isolated.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, ValueEnum)]
-pub enum IsolationMode {
-    /// Not at all.
-    #[default]
-    None,
-    /// As far as this system supports it.
-    Auto,
-    /// The same, with a warning about what is missing, but not if nodes would be root of this machine.
-    Full,
-    /// Fully, or the run fails: as `--require-isolation`.
-    #[value(hide = true)]
-    Required,
 }

@@ -9,16 +9,15 @@ mod side_by_side;
 use std::process::ExitCode;
 
 pub(super) use args::DEFAULT_RESULTS;
-pub use args::{IsolationMode, RunArgs};
+pub use args::RunArgs;
 pub(super) use output::{command, print, print_error, print_exactly, prints_to_log, typed};
 
+use super::isolation::{fail, interrupt};
 use super::names::{self, Notes};
 use super::overrides::show_errors;
-use super::{EXIT_BROKEN, EXIT_INTERRUPTED, EXIT_USAGE, EXIT_VALID};
-use crate::run::interrupt::Interrupt;
+use super::{EXIT_INTERRUPTED, EXIT_USAGE, EXIT_VALID};
 use crate::runner::{self, own_network};
-use cluster::sandbox::{self, Isolation};
-use network::machine;
+use checks::Capability;
 use reports::overview::WorkloadRow;
 use workload::{Cells, Workload};
 
@@ -49,12 +48,10 @@ pub fn main(args: &RunArgs) -> ExitCode {
         return ExitCode::from(EXIT_USAGE);
     }
     let all = || workloads.iter().flat_map(|cells| &cells.list).map(|(_, workload)| workload);
-    let (runs_already, has_hosts) = (all().any(Workload::runs_already), all().any(Workload::has_hosts));
-    if (runs_already || has_hosts) && (args.require_isolation || args.isolation != IsolationMode::None) {
-        let nodes = if has_hosts { "nodes on hosts" } else { "a cluster that already runs" };
-        eprintln!("error: {nodes} cannot be isolated; leave out the flags for isolation");
-        return ExitCode::from(EXIT_USAGE);
+    if let Err(error) = all().try_for_each(|workload| args.isolation.check(workload)) {
+        return fail(error).into();
     }
+    let lack = |need| all().any(|workload| !workload.offer().has(need));
     // Workloads with the same fixed ports cannot run in parallel, unless each run has its own network.
     let share_ports = || {
         let clusters = all().map(|workload| &workload.cluster);
@@ -64,10 +61,10 @@ pub fn main(args: &RunArgs) -> ExitCode {
     };
     let jobs = match args.jobs {
         // Each run would meet the faults of the others.
-        _ if runs_already => 1,
+        _ if lack(Capability::OwnCluster) => 1,
         Some(jobs) => usize::from(jobs),
         // Runs side by side would need further ports of the hosts, which their firewalls may not open.
-        None if has_hosts => 1,
+        None if lack(Capability::Sandbox) => 1,
         None if workloads.len() > 1 && share_ports() => 1,
         None => runner::default_jobs(),
     };
@@ -81,26 +78,11 @@ pub fn main(args: &RunArgs) -> ExitCode {
         }
         return run_several(args, files, if is_ordered { 1 } else { jobs });
     };
-    // Must happen before a second thread is started. If private networks are not permitted, the run reports that. In the user
-    // namespace that this may enter, ssh would distrust its own configuration.
-    if !has_hosts && !cells.list.iter().any(|(_, workload)| workload.cluster.host_network) {
-        let _ = machine::prepare();
-    }
-    let isolation = match isolate(args) {
-        Ok(isolation) => isolation,
-        Err(why) => {
-            eprintln!("error: {why}");
-            return ExitCode::from(EXIT_BROKEN);
-        }
+    let entered = args.isolation.enter(all().all(Workload::has_networks), args.quiet);
+    let code = match entered {
+        Ok(options) => series::run(args, cells, &options, row),
+        Err(error) => return fail(error).into(),
     };
-    let interrupt = match Interrupt::install() {
-        Ok(interrupt) => interrupt,
-        Err(error) => {
-            eprintln!("error: cannot listen for signals: {error}");
-            return ExitCode::from(EXIT_BROKEN);
-        }
-    };
-    let code = series::run(args, cells, (&interrupt, isolation.as_ref()), row);
     if args.part.is_some() {
         side_by_side::hand_over(row);
     }
@@ -116,42 +98,7 @@ fn planned(args: &RunArgs, cells: &Cells) -> WorkloadRow {
 
 /// Runs several workloads, and ends with one verdict for all.
 fn run_several(args: &RunArgs, files: Vec<(usize, WorkloadRow)>, jobs: usize) -> ExitCode {
-    match Interrupt::install() {
-        Ok(interrupt) => ExitCode::from(side_by_side::run(args, files, jobs, &|| interrupt.asked())),
-        Err(error) => {
-            eprintln!("error: cannot listen for signals: {error}");
-            ExitCode::from(EXIT_BROKEN)
-        }
-    }
-}
-
-/// Moves this process to its own network, and tests which isolation is supported; `None` if it was not requested.
-fn isolate(args: &RunArgs) -> Result<Option<Isolation>, String> {
-    let required = args.require_isolation || args.isolation == IsolationMode::Required;
-    if !required && args.isolation == IsolationMode::None {
-        return Ok(None);
-    }
-    let entered = sandbox::run_network::enter();
-    let mut isolation = sandbox::probe().map_err(|error| error.to_string())?;
-    if let (false, Err(error)) = (isolation.network, entered) {
-        let why = format!("no private network can be created: {error}");
-        if !sandbox::is_refusal(&error) {
-            return Err(why);
-        }
-        isolation.parts.insert("net".to_owned(), format!("not: {why}"));
-    }
-    let missing = isolation.missing();
-    if required && !(isolation.is_full() && isolation.network) {
-        let missing = missing.join("; ");
-        return Err(format!(
-            "--require-isolation: nodes cannot be isolated from other files, processes and networks: {missing}"
-        ));
-    }
-    if isolation.root && args.isolation == IsolationMode::Full {
-        return Err(format!("nodes would be root of this machine: {}", isolation.missing_namespaces()));
-    }
-    if args.isolation == IsolationMode::Full && !args.quiet {
-        missing.iter().for_each(|line| eprintln!("warning: isolation: {line}"));
-    }
-    Ok(Some(isolation))
+    interrupt()
+        .map_or_else(fail, |interrupt| side_by_side::run(args, files, jobs, &|| interrupt.asked()))
+        .into()
 }

@@ -5,19 +5,15 @@
 use std::io;
 use std::path::{Path, PathBuf};
 
-use clap::ValueEnum as _;
-
-use super::args::{DEFAULT_RESULTS, IsolationMode, RunArgs};
+use super::args::{DEFAULT_RESULTS, RunArgs};
 use super::output::{command, print};
 use crate::cli::overrides::{flags, show_errors};
 use crate::cli::{EXIT_BROKEN, EXIT_INTERRUPTED, EXIT_INVALID, EXIT_UNKNOWN, EXIT_USAGE, EXIT_VALID};
 use crate::output::OwnFiles;
 use crate::run::engine::{self, Finished};
 use crate::run::folder;
-use crate::run::interrupt::Interrupt;
 use crate::run::options::Options;
 use crate::runner::{self, Capacity, Jobs};
-use cluster::sandbox::Isolation;
 use reports::github;
 use reports::matrix::{CellFiguresBuilder, MatrixAxis, MatrixCell, MatrixSummary};
 use reports::overview::WorkloadRow;
@@ -29,12 +25,7 @@ use reports::table;
 use workload::{Axis, Cells, Overrides, Workload, WorkloadErrors};
 
 /// Runs all repeats of one file in each cell of its matrix, adds them to `row`, and returns the exit code.
-pub(super) fn run(
-    args: &RunArgs,
-    cells: &Cells,
-    (interrupt, isolation): (&Interrupt, Option<&Isolation>),
-    row: &mut WorkloadRow,
-) -> u8 {
+pub(super) fn run(args: &RunArgs, cells: &Cells, options: &Options, row: &mut WorkloadRow) -> u8 {
     let name = row.workload();
     let axis = |axis: &Axis| MatrixAxis { name: axis.name.clone(), values: axis.values.clone() };
     let matrix = MatrixSummary::new(name, cells.axes.iter().map(axis).collect());
@@ -49,8 +40,8 @@ pub(super) fn run(
         has_failed: false,
         row,
     };
-    let perform = |repeat: &Repeat| perform(args, cells, *repeat, (interrupt, isolation));
-    runner::run(&mut series, Capacity::fixed(1), &|| interrupt.asked(), perform);
+    let perform = |repeat: &Repeat| perform(args, cells, *repeat, options);
+    runner::run(&mut series, Capacity::fixed(1), &|| options.interrupt.asked(), perform);
     series.finish()
 }
 
@@ -68,12 +59,7 @@ enum NoResults {
     Broken(io::Error),
 }
 
-fn perform(
-    args: &RunArgs,
-    cells: &Cells,
-    repeat: Repeat,
-    (interrupt, isolation): (&Interrupt, Option<&Isolation>),
-) -> Result<Finished, NoResults> {
+fn perform(args: &RunArgs, cells: &Cells, repeat: Repeat, options: &Options) -> Result<Finished, NoResults> {
     let (cell, first) = &cells.list[repeat.cell];
     let mut again = None;
     if repeat.number > 0 {
@@ -86,12 +72,12 @@ fn perform(
     let options = Options {
         results: args.results.clone(),
         progress: ProgressMode::choose(args.quiet),
-        interrupt: interrupt.clone(),
+
         rerun: rerun(args, cell, workload),
         cell: cell.clone(),
-        isolation: isolation.cloned(),
-        hidden: args.hide.clone(),
+
         ends_at: args.fail_fast.then(|| args.awaits.clone().unwrap_or_default()),
+        ..options.clone()
     };
     engine::run(workload, &options).map_err(NoResults::Broken)
 }
@@ -105,11 +91,7 @@ fn rerun(args: &RunArgs, cell: &[(String, String)], workload: &Workload) -> Stri
     if args.results != Path::new(DEFAULT_RESULTS) {
         words.extend(["--results".to_owned(), args.results.display().to_string()]);
     }
-    // `--hide` is left out: in a grading it names the other submissions.
-    words.extend(args.require_isolation.then(|| "--require-isolation".to_owned()));
-    if let Some(mode) = args.isolation.to_possible_value().filter(|_| args.isolation != IsolationMode::None) {
-        words.extend(["--isolation".to_owned(), mode.get_name().to_owned()]);
-    }
+    words.extend(args.isolation.flags());
     words.extend(["--seed".to_owned(), workload.seed.to_string()]);
     command(words)
 }

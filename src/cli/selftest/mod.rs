@@ -55,6 +55,8 @@ pub struct SelftestArgs {
     /// The folder for results
     #[arg(long, value_name = "DIR", default_value = "results/selftest")]
     pub results: PathBuf,
+    #[command(flatten)]
+    pub isolation: super::isolation::IsolationArgs,
     /// Print JSON
     #[arg(long, conflicts_with = "markdown")]
     pub json: bool,
@@ -154,7 +156,7 @@ fn run_all(args: &SelftestArgs, cases: &[Case], workloads: &Path) -> io::Result<
     board.expect_runs(0, runs.clone().count());
     let capacity = Capacity::fixed(args.jobs.map_or_else(runner::default_jobs, usize::from));
     let perform = |&(place, seed): &(usize, u64)| {
-        run_one(&harness, &cases[place], seed, workloads, &args.results, &stop).transpose()
+        run_one(&harness, &cases[place], seed, workloads, args, &stop).transpose()
     };
     runner::run_all(runs, capacity, &stop, perform, |(place, seed), results| {
         let (case, Some(results)) = (&cases[place], results) else { return };
@@ -200,7 +202,7 @@ fn run_one(
     case: &Case,
     seed: u64,
     workloads: &Path,
-    results: &Path,
+    args: &SelftestArgs,
     stop: Stop<'_>,
 ) -> Result<Option<Results>, String> {
     let quoted = shell_words::quote(&harness.to_string_lossy()).into_owned();
@@ -216,7 +218,8 @@ fn run_one(
         .args(["--set", "cluster.port=0"])
         .args(case.settings().iter().flat_map(|setting| ["--set", setting]))
         .args(["--seed", &seed.to_string(), "--json", "--quiet", "--results"])
-        .arg(results.join(bug_name(case)));
+        .arg(args.results.join(bug_name(case)))
+        .args(args.isolation.all_flags());
     let mut said = Vec::new();
     let (ended, printed) = process::output(&mut command, stop, |line| said.push(line.to_owned()))
         .map_err(|error| error.to_string())?;

@@ -23,10 +23,9 @@ use super::context::RunContext;
 use super::folder::Folder;
 use super::options::Options;
 use super::outcome::Outcome;
-use super::system::{SetupError, System, WARDEN_LOST, exit_of, note_error};
+use super::system::{SetupError, System};
 use super::{conclude, libraries, programs, setup};
 use clients::load::Plan;
-use cluster::NodeEvent;
 use histories::history::Phase;
 use histories::history::nemesis::{Edge, Event, Evidence, FaultChange};
 use loads::RunRecord;
@@ -147,6 +146,7 @@ impl<'a> Rig<'a> {
             .map_err(|error| format!("the shared memory of {node} could not be ended: {error}"))?;
         shared.cluster.renew_boot_id(node).map_err(|error| error.to_string())?;
         shared.outages.clear();
+        self.system.events.logged.take();
         // What the last process wrote after the end of its history belongs to none.
         shared.assertions.before_start(node);
         shared.assertions.hand_over();
@@ -157,15 +157,10 @@ impl<'a> Rig<'a> {
     /// Records what has happened to the node's process. Returns whether it has ended, for which it waits up to `timeout`.
     fn has_ended(&self, is_expected: bool, timeout: Duration) -> Result<bool, String> {
         let shared = self.shared();
-        while let Ok(event) = self.system.events.recv_timeout(timeout) {
-            match event {
-                NodeEvent::Exited { node, pid, status, log_tail, .. } if node == self.node() => {
-                    shared.note_exit(&node, &exit_of(pid, status, log_tail), is_expected);
-                    return Ok(true);
-                }
-                NodeEvent::Logged { node, error } => note_error(&shared.recorder, &node, &error),
-                NodeEvent::WardenLost { .. } => return Err(WARDEN_LOST.to_owned()),
-                NodeEvent::Exited { .. } | NodeEvent::BypassesLink { .. } => {}
+        while let Some(end) = self.system.events.next_end(timeout)? {
+            if end.node == self.node() {
+                shared.note_exit(&end.node, &end.exit, is_expected);
+                return Ok(true);
             }
         }
         Ok(false)

@@ -35,7 +35,8 @@ pub(super) async fn settle(
 ) -> Option<Settled> {
     let mut probers = waiting.probers();
     // Only links show whether nodes ask each other.
-    let has_others = waiting.shared.plan.ids.len() > 1 && waiting.shared.plan.at.is_empty();
+    let has_others =
+        waiting.shared.plan.ids.len() > 1 && waiting.shared.plan.offer.has(checks::Capability::Messages);
     let mut asks_others = has_others && ask_others(waiting.shared, &mut probers, Prober::look).await;
     let reads_ask_others =
         asks_others || has_others && ask_others(waiting.shared, &mut probers, Prober::read_each).await;

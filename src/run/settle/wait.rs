@@ -177,7 +177,7 @@ impl Processes for Nodes<'_> {
     }
 
     fn unread_talk(&self) -> u64 {
-        self.shared.remote.as_ref().map_or(0, |remote| remote.talk())
+        self.shared.backend.talk()
     }
 
     fn bypass_count(&self) -> u64 {

@@ -22,7 +22,6 @@ use crate::search::journal::Journal;
 use crate::search::kind::ViolationKind;
 use checks::CheckMode;
 use loads::Invoke;
-use reports::progress::ProgressMode;
 
 /// Further failures are only counted.
 const MAX_PURSUED: usize = 12;
@@ -44,6 +43,8 @@ pub struct Options {
     pub jobs: usize,
     /// The command that searches again, without a seed.
     pub rerun: String,
+    /// What all its runs have in common.
+    pub run: crate::run::options::Options,
 }
 
 impl Options {
@@ -56,13 +57,10 @@ impl Options {
     ) -> crate::run::engine::Options {
         crate::run::engine::Options {
             results: scratch.join("runs"),
-            progress: ProgressMode::Quiet,
+
             interrupt: interrupt.clone(),
             rerun: format!("{} --seed {seed}", self.rerun),
-            cell: Vec::new(),
-            isolation: None,
-            hidden: Vec::new(),
-            ends_at: None,
+            ..self.run.clone()
         }
     }
 }

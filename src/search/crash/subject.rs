@@ -64,7 +64,10 @@ impl Subject {
         workload.load.duration += SPARE_TIME;
         workload.checks.retain(|(name, _)| name != "recovery" && !OF_THE_LOAD.contains(&name.as_str()));
         workload.checks.insert(0, ("recovery".to_owned(), CheckMode::Required));
-        for name in OF_DURABILITY.into_iter().filter(|name| given.load.kind.checks.contains(name)) {
+        for name in OF_DURABILITY
+            .into_iter()
+            .filter(|name| checks::of_load(given.load.kind).any(|it| it.name == *name))
+        {
             if Self::is_recordable(given) && workload.checks.iter().all(|(own, _)| own != name) {
                 workload.checks.push((name.to_owned(), CheckMode::Optional));
             }

@@ -4,6 +4,7 @@ use toml::Value;
 
 use super::plan::{Plan, Step, table};
 use super::scope::{Scope, nodes_out, silences};
+use checks::Capability;
 use histories::history::{Harm, Impact, Maintenance};
 use histories::seed::Rng;
 use workload::fault::kinds::{Draw, FaultKind};
@@ -141,7 +142,8 @@ fn unseats(step: &Step, scope: &Scope) -> bool {
 fn step(before: Option<&Step>, scope: &Scope, rng: &mut Rng) -> Step {
     let is_electing = u64::from(before.is_some_and(|before| unseats(before, scope)));
     // Only another fault keeps a write from all links but one.
-    let is_lopsided = u64::from(before.is_some() && scope.nodes.len() > 2);
+    let is_lopsided =
+        u64::from(before.is_some() && scope.nodes.len() > 2 && scope.offer.has(Capability::Messages));
     let moments = [
         (When::Due, 1),
         (When::Writing, 1 - is_electing),
@@ -172,7 +174,10 @@ fn step_of(kind: &FaultKind, when: When, target: String, scope: &Scope, rng: &mu
     let mut draw = Draw::new(&scope.nodes, Rng::new(rng.bits(), "step"));
     let effect = (kind.draw)(&mut draw, decoded(&target, scope)).expand(&mut draw);
     let mut value = effect.value;
-    if Harm::of(kind.name) == Some(Harm::LosesUnsynced) && rng.below(2) == 0 {
+    if Harm::of(kind.name) == Some(Harm::LosesUnsynced)
+        && rng.below(2) == 0
+        && scope.offer.has(Capability::Folders)
+    {
         let mut settings = value.as_table().cloned().unwrap_or_else(|| table([("node", value.clone())]));
         settings.insert("at-sync".to_owned(), rng.between(1, 3).cast_signed().into());
         value = settings.into();

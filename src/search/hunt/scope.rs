@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use toml::{Table, Value};
 
+use checks::{Capability, Offer};
 use config::units;
 use histories::history::{Harm, Impact, Maintenance};
 use workload::Workload;
@@ -21,6 +22,7 @@ const DEFAULT_LONGEST: Duration = Duration::from_secs(2);
 #[derive(Clone, Debug)]
 pub struct Scope {
     pub nodes: Roster,
+    pub offer: Offer,
     /// At least one.
     pub kinds: Vec<&'static FaultKind>,
     /// Names of nodes and words, as in `targets` of `[chaos]`; at least one.
@@ -56,8 +58,11 @@ impl Scope {
         names.retain(|name| {
             kinds::find(name).is_some_and(|kind| chaos::lacking(kind, &nodes, leaves).is_none())
         });
-        if names.is_empty() {
+        let offer = workload.offer();
+        if names.is_empty() && offer.has(Capability::Processes) {
             names.extend(DEFAULT_KINDS.map(str::to_owned));
+        } else if names.is_empty() && !nodes.commands.is_empty() && !workload.is_built_in {
+            names.push("run".to_owned());
         }
         let is_meant = |kind: &&FaultKind| {
             names.iter().any(|name| name == kind.name) && (nodes.len() > 1 || !kind.is_on_links())
@@ -107,6 +112,7 @@ impl Scope {
         let elect_within_ms = workload.cluster.elect_within.unwrap_or_default().as_millis() as u64;
         Scope {
             elect_within_ms,
+            offer,
             backends: nodes[nodes.with_clients..]
                 .iter()
                 .filter(|node| hits_any && !targets.contains(node))

@@ -25,7 +25,7 @@ pub fn of_stores() -> impl Iterator<Item = &'static Check> {
         "goals",
         "watch",
     ];
-    of_runs.filter(move |check| REGISTER.checks.contains(&check.name) && !others.contains(&check.name))
+    of_runs.filter(move |check| check.loads.contains(&&REGISTER) && !others.contains(&check.name))
 }
 
 pub mod quorum;

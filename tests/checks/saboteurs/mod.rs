@@ -82,7 +82,7 @@ fn cells() -> impl Iterator<Item = (&'static Load, Client)> {
     let has = |load: &Load, client| match client {
         Client::Protocol => true,
         Client::Program | Client::Driver => load.replica != Replica::Deliveries,
-        Client::Maelstrom => load.checks.contains(&"replies"),
+        Client::Maelstrom => harness::loads::OF_MAELSTROM.contains(&load),
     };
     let clients = [Client::Protocol, Client::Program, Client::Driver, Client::Maelstrom];
     LOADS
@@ -108,7 +108,10 @@ fn results(history: &History, checks: &[&str]) -> Results {
 
 /// The checks of the load with which, each alone, the run is VALID.
 fn passed(load: &'static Load, history: &History) -> Vec<&'static str> {
-    load.checks.iter().copied().filter(|check| results(history, &[check]).verdict == Verdict::Valid).collect()
+    harness::check::of_load(load)
+        .map(|it| it.name)
+        .filter(|check| results(history, &[check]).verdict == Verdict::Valid)
+        .collect()
 }
 
 fn assert_passes_nothing(saboteur: Saboteur) {
@@ -140,7 +143,7 @@ fn a_correct_system_is_never_blamed_and_passes_every_check_somewhere() {
     let mut undecided: BTreeSet<&str> = CHECKS.iter().map(|check| check.name).collect();
     for (load, client) in cells() {
         let history = run::simulate(load, client, Saboteur::Nobody);
-        let all = results(&history, load.checks);
+        let all = results(&history, &harness::check::of_load(load).map(|it| it.name).collect::<Vec<_>>());
         // Total availability leaves no room for a transfer or a swap that is rightly refused.
         let has_refused = history.ops.iter().any(|op| !op.is_ok());
         let blamed = all.failing_checks().find(|check| !(has_refused && check.name == "always-served"));

@@ -177,7 +177,10 @@ fn a_node_has_its_own_directory_environment_and_process_group() {
     assert_eq!(fixture.cluster.log_stats("A").lines, 3);
     let processes = fixture.cluster.processes("A");
     assert_eq!(processes.len(), 1);
-    assert_eq!((processes[0].group as u32, processes[0].parent as u32), (pid, fixture.cluster.warden_pid()));
+    assert_eq!(
+        (processes[0].group as u32, processes[0].parent as u32),
+        (pid, fixture.cluster.warden().unwrap().0)
+    );
     let again = fixture.cluster.start("A");
     assert!(matches!(again, Err(ClusterError::AlreadyRunning { pid: running, .. }) if running == pid));
 }
@@ -474,7 +477,7 @@ fn shutdown_leaves_nothing_alive() {
     let fixture = python(&script, &[]);
     let leader = fixture.cluster.start("A").unwrap();
     fixture.wait_line("up");
-    let warden = fixture.cluster.warden_pid();
+    let warden = fixture.cluster.warden().unwrap().0;
     eventually("a node and two daemons", || below(warden).len() == 3);
     let pids = below(warden);
     assert!(pids.contains(&leader));
@@ -506,8 +509,8 @@ fn lose_the_warden(script: &str, rounds: u64, limit: Duration) {
         fixture.cluster.start("A").unwrap();
         // At a different time during the node's start in each iteration: time itself is tested.
         std::thread::sleep(Duration::from_millis(round));
-        let mark = fixture.cluster.run_mark().to_owned();
-        send(Signal::SIGKILL, fixture.cluster.warden_pid());
+        let mark = fixture.cluster.warden().unwrap().1.to_owned();
+        send(Signal::SIGKILL, fixture.cluster.warden().unwrap().0);
         within(limit, "nothing left", || alive(&mark).is_empty());
         loop {
             match fixture.event() {
@@ -547,7 +550,7 @@ fn no_daemon_outlives_the_warden_for_long() {
 fn the_warden_ignores_signals_of_a_terminal_and_is_not_named_harness() {
     let fixture = sh("exec sleep 1000");
     fixture.cluster.start("A").unwrap();
-    let warden = fixture.cluster.warden_pid();
+    let warden = fixture.cluster.warden().unwrap().0;
     for signal in [Signal::SIGINT, Signal::SIGTERM, Signal::SIGHUP, Signal::SIGQUIT, Signal::SIGTSTP] {
         send(signal, warden);
     }
@@ -581,7 +584,7 @@ fn drive(token: &str, detach: &str) -> ! {
         let nodes = ["A", "B", "C"].iter().zip(&scripts);
         nodes.map(|(id, script)| spec(dir, id, &["/bin/sh", "-c", script])).collect()
     });
-    println!("driving {} {}", fixture.cluster.warden_pid(), fixture.cluster.run_mark());
+    println!("driving {} {}", fixture.cluster.warden().unwrap().0, fixture.cluster.warden().unwrap().1);
     std::io::stdout().flush().unwrap();
     for node in ["A", "C"] {
         fixture.cluster.start(node).unwrap();

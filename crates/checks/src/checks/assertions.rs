@@ -14,7 +14,6 @@ pub static ASSERTIONS: Check = Check {
     name: "assertions",
     about: "No assertion of Antithesis's SDKs inside a node fails.",
     default_mode: |_| None,
-    must_see: &[],
     timeless: true,
     of_whole_run: true,
     keys_are_assertions: true,
@@ -23,7 +22,7 @@ pub static ASSERTIONS: Check = Check {
         (UNREAD, "node not read in full", "nodes not read in full"),
     ],
     check,
-    ..Check::DEFAULT
+    ..Check::OF_PROCESSES
 };
 
 /// The count in the evidence that is there only if a failure may have been missed.

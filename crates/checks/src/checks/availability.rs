@@ -95,7 +95,7 @@ pub static AVAILABILITY: Check = Check {
             ..CheckResult::unknown("")
         }
     },
-    ..Check::DEFAULT
+    ..Check::OF_ANY_LOAD
 };
 
 /// For each fault and node: ms from the end of the fault to the first ok answer to a later operation; `null` if there

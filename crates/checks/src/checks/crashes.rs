@@ -29,7 +29,6 @@ pub static CRASHES: Check = Check {
     name: "crashes",
     about: "No node gets a fatal signal, ends without a fault in force, or fails to start again.",
     default_mode: |_| None,
-    must_see: &[],
     is_of_every_run: true,
     timeless: true,
     of_whole_run: true,
@@ -39,7 +38,7 @@ pub static CRASHES: Check = Check {
         ("excused_ends", "end excused by a fault", "ends excused by faults"),
     ],
     check,
-    ..Check::DEFAULT
+    ..Check::OF_PROCESSES
 };
 
 /// What one process shows. Violations are in the order of their gravity.

@@ -33,7 +33,7 @@ use crate::facts::{Facts, KeyId, LifeId, NodeId, Observation, ObservationId, Sho
 use crate::findings::gone::faults_until_gone;
 use crate::findings::text::at;
 use crate::findings::{Finding, Findings};
-use crate::{Check, DetectedMistake, Need, Violation};
+use crate::{Capability, Check, DetectedMistake, Need, Violation};
 use histories::history::Durability;
 use histories::history::Fault;
 use histories::history::hash::{FastMap, FastSet};
@@ -126,6 +126,7 @@ pub static DURABILITY: Check = Check {
         result.excused = excused;
         result
     },
+    requires: &[Capability::Restarts],
     ..Check::DEFAULT
 };
 

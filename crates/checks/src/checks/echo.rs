@@ -14,6 +14,7 @@ pub static ECHO: Check = Check {
     timeless: true,
     counted: &[("echoes", "echo", "echoes")],
     check,
+    loads: &[&loads::ECHO],
     ..Check::DEFAULT
 };
 

@@ -9,7 +9,7 @@ use super::leader::LEADER;
 use crate::facts::reach::Reach;
 use crate::findings::proofs::{Proofs, node};
 use crate::findings::text::at;
-use crate::{Check, CheckResult, Run, Verdict};
+use crate::{Capability, Check, CheckResult, Run, Verdict};
 use histories::history::Op;
 use histories::history::hash::FastMap;
 
@@ -19,6 +19,8 @@ pub static ELECTIONS: Check = Check {
     about: "One leader a term, elected by a majority within the time an election may take.",
     default_mode: |_| None,
     check,
+    loads: &[&loads::REGISTER],
+    requires: &[Capability::FixedMembers],
     ..LEADER
 };
 

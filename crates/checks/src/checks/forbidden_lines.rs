@@ -15,12 +15,11 @@ pub static FORBIDDEN_LINES: Check = Check {
     name: "forbidden-lines",
     about: "No node prints a line that matches a pattern of `cluster.forbid-in-log`.",
     default_mode: |_| None,
-    must_see: &[],
     timeless: true,
     of_whole_run: true,
     counted: &[("logs", "log searched", "logs searched")],
     check,
-    ..Check::DEFAULT
+    ..Check::OF_PROCESSES
 };
 
 fn check(run: &Run) -> CheckResult {

@@ -32,7 +32,8 @@ pub static GOALS: Check = Check {
     of_whole_run: true,
     counted: &[("goals", "goal", "goals")],
     check,
-    ..Check::DEFAULT
+    loads: loads::OF_MAELSTROM,
+    ..Check::OF_ANY_LOAD
 };
 
 struct Goal {

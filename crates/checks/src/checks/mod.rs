@@ -28,17 +28,15 @@ mod transactions;
 mod watch;
 mod writes_follow_reads;
 
-pub(crate) use durability::DURABILITY;
 pub use forbidden_lines::FORBIDDEN_LINES;
-pub(crate) use log::MAJORITY_WRITES;
 pub use recovery::RECOVERY;
-pub(crate) use served::{ALWAYS_SERVED, LOCAL_WRITES};
-pub use watch::{Owed, watchers_owed};
+pub use watch::{Owed, WATCH, watchers_owed};
 
 use std::sync::LazyLock;
 
 use crate::{Check, plain};
 use histories::history::checker::Checker;
+use loads::Load;
 
 /// The checks that need a history recorded by the harness.
 static OF_RUNS: &[&Check] = &[
@@ -117,6 +115,11 @@ pub fn find(name: &str) -> Option<&'static Check> {
 /// The same, unless one of the user's `checkers` has taken the name.
 pub fn find_beside(checkers: &[Checker], name: &str) -> Option<&'static Check> {
     find(name).filter(|check| !check.yields_name || checkers.iter().all(|own| own.name != name))
+}
+
+/// The checks that can judge `load`.
+pub fn of_load(load: &Load) -> impl Iterator<Item = &'static Check> + Clone {
+    CHECKS.iter().copied().filter(move |check| check.loads.contains(&load))
 }
 
 #[cfg(test)]

@@ -30,7 +30,6 @@ const NAMED: usize = 3;
 pub static RECOVERY: Check = Check {
     name: "recovery",
     about: "A node starts again after a power loss.",
-    must_see: &[],
     default_mode: |history| {
         let has_lost_power = |node: &String| losses(history, node).next().is_some();
         history.contract.nodes.iter().any(has_lost_power).then_some(CheckMode::Required)
@@ -39,7 +38,7 @@ pub static RECOVERY: Check = Check {
     of_whole_run: true,
     counted: &[("power_losses", "time that a node lost its power", "times that a node lost its power")],
     check,
-    ..Check::DEFAULT
+    ..Check::OF_PROCESSES
 };
 
 fn check(run: &Run) -> CheckResult {

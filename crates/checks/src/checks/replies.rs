@@ -17,7 +17,8 @@ pub static REPLIES: Check = Check {
     timeless: true,
     counted: &[("replies", "reply", "replies")],
     check,
-    ..Check::DEFAULT
+    loads: loads::OF_MAELSTROM,
+    ..Check::OF_ANY_LOAD
 };
 
 fn check(run: &Run) -> CheckResult {

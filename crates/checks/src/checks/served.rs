@@ -20,7 +20,7 @@ use crate::facts::followers::follows;
 use crate::facts::outages::{Outages, RECOVERS_NS, main_phase};
 use crate::findings::proofs::{Proofs, node};
 use crate::findings::text::{at, duration};
-use crate::{Check, CheckResult, Run, Sight, counts};
+use crate::{Capability, Check, CheckResult, Run, Sight, Understands, counts};
 use histories::history::model::Agreement;
 use histories::history::starved::counted;
 use histories::history::{Harm, History, Impact, Op, Outcome, Phase};
@@ -41,7 +41,7 @@ pub static SERVED: Check = Check {
     of_whole_run: true,
     counted: &[("succeeded", "succeeded", "succeeded")],
     check: served,
-    ..Check::DEFAULT
+    ..Check::OF_ANY_LOAD
 };
 
 pub static ALWAYS_SERVED: Check = Check {
@@ -49,6 +49,7 @@ pub static ALWAYS_SERVED: Check = Check {
     about: "Each request to a running node succeeds, whatever happens to the network.",
     of_whole_run: false,
     check: always_served,
+    requires: &[Capability::Processes],
     ..SERVED
 };
 
@@ -57,6 +58,8 @@ pub static LOCAL_WRITES: Check = Check {
     yields_name: true,
     about: "Nodes that each give out their own versions take writes also while a peer is away.",
     check: local_writes,
+    loads: &[&loads::REGISTER],
+    understands: Understands::UniqueWrites,
     ..ALWAYS_SERVED
 };
 

@@ -28,6 +28,7 @@ pub static OWN_WRITES: Check = Check {
     timeless: true,
     counted: &[("own_reads", "read after a write of its own", "reads after a write of their own")],
     check: own_writes,
+    loads: &[&loads::TXN],
     ..Check::DEFAULT
 };
 
@@ -38,6 +39,7 @@ pub static REPLICATION: Check = Check {
     needs: &[Need::FinalReads],
     of_whole_run: true,
     check: replication,
+    loads: &[&loads::TXN],
     ..Check::DEFAULT
 };
 

@@ -4,6 +4,7 @@ use super::common::keys;
 use super::sights::informs;
 use super::{Because, Entry};
 use crate::findings::text::at;
+use crate::offer::Capability;
 use crate::{Check, Need, Run, Sight};
 use histories::history::checker::Role;
 use histories::history::hash::FastMap;
@@ -118,7 +119,7 @@ fn can_destroy(run: &Run, fault: &Fault) -> bool {
         || Harm::of(&fault.f) == Some(Harm::FailsDisk)
         || Maintenance::of(&fault.f) == Some(Maintenance::Leave)
         // There, commands are the only way to end a node.
-        || run.ran_already
+        || !run.backend.has(Capability::Processes)
 }
 
 /// Whether `op` shows the state, and `check` is given it.

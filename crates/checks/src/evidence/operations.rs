@@ -12,6 +12,7 @@ use crate::facts::failover;
 use crate::facts::followers::follows;
 use crate::facts::outages::{Outages, RECOVERS_NS, main_phase};
 use crate::findings::text::{at, list};
+use crate::offer::Capability;
 use crate::stops::{Stop, right_stops};
 use crate::{CheckMode, Run};
 use histories::history::{History, Maintenance, Op, Outcome};
@@ -128,7 +129,7 @@ impl<'r, 'h> Calm<'r, 'h> {
 
     /// What a command has done to a cluster that ran already may outlast it.
     fn although(&self) -> &'static str {
-        if self.run.ran_already { "" } else { ", although no fault was in force" }
+        if self.run.backend.has(Capability::Processes) { ", although no fault was in force" } else { "" }
     }
 }
 

@@ -3,12 +3,15 @@
 use super::common::errors;
 use super::{Because, Entry};
 use crate::Run;
+use crate::offer::Capability;
 use histories::history::Op;
 use histories::history::nemesis::Premise;
 
 pub(super) fn entries(run: &Run) -> Vec<Entry> {
     // In a cluster that ran already, keys and messages get a prefix.
-    let is_same = |sent: &str, asked: &str| sent == asked || run.ran_already && sent.ends_with(asked);
+    let is_same = |sent: &str, asked: &str| {
+        sent == asked || !run.backend.has(Capability::OwnCluster) && sent.ends_with(asked)
+    };
     let fits = |op: &Op, request: &Premise| {
         *op.f == *request.f
             && op.node.as_deref().zip(request.node.as_deref()).is_none_or(|(at, asked)| at == asked)

@@ -5,10 +5,6 @@
 
 use histories::history::History;
 
-/// Why a check of single nodes has no verdict on such a run.
-pub const WHY_UNKNOWN: &str = "it needs to know which node performed each operation, but the client program does not ask the node that it is \
-                               told to; checks of operations alone, such as `linearizability`, do not need that";
-
 /// Whether the history is of such a run.
 pub fn hides_nodes(history: &History) -> bool {
     !history.phases.is_empty() && history.ops.iter().any(|op| op.node.is_none() && op.is_load())

@@ -53,6 +53,7 @@ pub mod finals;
 pub mod floor;
 pub mod followers;
 pub mod groups;
+pub mod membership;
 pub mod misread;
 pub mod outages;
 pub mod own_texts;

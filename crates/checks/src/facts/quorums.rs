@@ -1,11 +1,11 @@
 //! The declared quorums.
 
-use super::{Facts, Write};
+use super::{Facts, Write, membership};
 use histories::history::History;
 
 #[derive(Clone, Copy)]
 pub struct DeclaredQuorums {
-    /// N.
+    /// N: all that may have been members.
     pub nodes: u64,
     /// W.
     pub write: Option<u64>,
@@ -15,8 +15,11 @@ pub struct DeclaredQuorums {
 
 impl DeclaredQuorums {
     pub fn of(history: &History) -> Self {
-        let contract = &history.contract;
-        let nodes = contract.nodes.len() as u64;
+        Self::between(history, 0, u64::MAX)
+    }
+
+    pub fn between(history: &History, from_ns: u64, to_ns: u64) -> Self {
+        let (contract, (_, nodes)) = (&history.contract, membership::count(history, from_ns, to_ns));
         DeclaredQuorums { nodes, write: contract.write_quorum, read: contract.read_quorum }
     }
 

@@ -14,11 +14,12 @@
 
 pub mod agent;
 pub mod knock;
-pub(crate) mod processes;
+mod processes;
 pub mod protocol;
 mod session;
 mod ship;
 mod ssh;
 
+pub(crate) use processes::OnHosts;
 pub use session::{Pending, Session};
 pub use ship::ADDRESS_VARIABLE;

@@ -10,56 +10,130 @@ use std::time::{Duration, Instant};
 
 use super::protocol::{Call, Order, Report, Start, Stream};
 use super::session::Session;
-use crate::life::{ClusterState, NodeProcess, Stage};
-use crate::{ClusterError, ExitStatus, NodeEvent, NodeState, Signal, SignalEvidence, watch};
+use crate::life::{ClusterState, NodeProcess, Stage, report_exit};
+use crate::processes::Processes;
+use crate::{ClusterError, CpuWaits, ExitStatus, NodeEvent, NodeState, Signal, SignalEvidence};
 
 /// How long the last output of a killed process may take to arrive.
 const OUTPUT_LIMIT: Duration = Duration::from_secs(2);
 
-/// Asks the host to start `node`, and joins the streams of that process to `stdio`. The answer arrives as that of a warden does.
-pub(crate) fn start(
-    shared: &Arc<ClusterState>,
-    (node, host): (&NodeProcess, &Arc<Session>),
-    [stdin, stdout, stderr]: [OwnedFd; 3],
-) -> Result<(), ClusterError> {
-    let name = node.spec.id.clone();
-    let (mut argv, mut env) = node.invocation().clone();
-    let failed = |error| ClusterError::Io { node: node.spec.id.clone(), error };
-    let follow = host.shipped.lock().followed.clone().filter(|variable| env.contains_key(variable));
-    // Only a file that the run has made: a workload that sets the variable means a place on the host.
-    let open = |variable: &String| File::options().append(true).open(&env[variable]).ok();
-    let followed = follow.as_ref().filter(|variable| is_of_run(node, &env[*variable])).and_then(open);
-    let follow = follow.filter(|_| followed.is_some());
-    host.translate(&mut argv, &mut env).map_err(|why| failed(std::io::Error::other(why)))?;
+#[derive(Debug)]
+pub(crate) struct OnHosts {
+    pub shared: Arc<ClusterState>,
+    /// Of each process, by its name.
+    pub hosts: BTreeMap<String, Arc<Session>>,
+}
 
-    let mut streams = [Some(File::from(stdout)), Some(File::from(stderr)), followed];
-    let (cluster, id) = (Arc::downgrade(shared), name.clone());
-    let follower = move |report: Option<(Report, Vec<u8>)>| {
-        if let Some((Report::Output(_, stream), bytes)) = &report {
-            let file = match stream {
-                Stream::Out => &mut streams[0],
-                Stream::Err => &mut streams[1],
-                Stream::Followed => &mut streams[2],
-            };
-            // The log is closed when the run ends.
-            drop(file.as_mut().map(|file| file.write_all(bytes)));
-        } else if let Some(shared) = cluster.upgrade() {
-            note(shared, &id, report.map(|(report, _)| report));
+impl OnHosts {
+    fn host(&self, node: &NodeProcess) -> &Arc<Session> {
+        &self.hosts[&node.spec.id]
+    }
+}
+
+impl Processes for OnHosts {
+    /// Asks the host to start `node`, and joins the streams of that process to `stdio`. The answer arrives as that of a warden does.
+    fn start(
+        &self,
+        node: &NodeProcess,
+        [stdin, stdout, stderr]: [OwnedFd; 3],
+        _: bool,
+    ) -> Result<(), ClusterError> {
+        let (shared, host) = (&self.shared, self.host(node));
+        let name = node.spec.id.clone();
+        let (mut argv, mut env) = node.invocation().clone();
+        let failed = |error| ClusterError::Io { node: node.spec.id.clone(), error };
+        let follow = host.shipped.lock().followed.clone().filter(|variable| env.contains_key(variable));
+        // Only a file that the run has made: a workload that sets the variable means a place on the host.
+        let open = |variable: &String| File::options().append(true).open(&env[variable]).ok();
+        let followed = follow.as_ref().filter(|variable| is_of_run(node, &env[*variable])).and_then(open);
+        let follow = follow.filter(|_| followed.is_some());
+        host.translate(&mut argv, &mut env).map_err(|why| failed(std::io::Error::other(why)))?;
+
+        let mut streams = [Some(File::from(stdout)), Some(File::from(stderr)), followed];
+        let (cluster, id) = (Arc::downgrade(shared), name.clone());
+        let follower = move |report: Option<(Report, Vec<u8>)>| {
+            if let Some((Report::Output(_, stream), bytes)) = &report {
+                let file = match stream {
+                    Stream::Out => &mut streams[0],
+                    Stream::Err => &mut streams[1],
+                    Stream::Followed => &mut streams[2],
+                };
+                // The log is closed when the run ends.
+                drop(file.as_mut().map(|file| file.write_all(bytes)));
+            } else if let Some(shared) = cluster.upgrade() {
+                note(shared, &id, report.map(|(report, _)| report));
+            }
+        };
+        host.follow(&name, Box::new(follower));
+        let console = node.spec.console.as_ref();
+        let (has_input, has_terminal) =
+            (console.is_some(), console.is_some_and(|console| console.reads_lines()));
+        host.send(
+            &Order::Start(Start { name: name.clone(), argv, env, has_terminal, has_input, follow }),
+            &[],
+        );
+        let (host, mut stdin) = (Arc::downgrade(host), File::from(stdin));
+        let forward = move || {
+            let mut buffer = [0; 16 << 10];
+            while let Ok(count @ 1..) = stdin.read(&mut buffer) {
+                let Some(host) = host.upgrade().filter(|host| host.is_followed(&name)) else { return };
+                host.send(&Order::Input(name.clone()), &buffer[..count]);
+            }
+        };
+        std::thread::Builder::new().name("input".into()).spawn(forward).map(drop).map_err(failed)
+    }
+
+    /// Sends all signals before it waits for the first answer.
+    fn signal_together(&self, orders: &[(&str, Signal)]) -> Vec<Result<SignalEvidence, ClusterError>> {
+        let not_running = |node: &str| ClusterError::NotRunning { node: node.to_owned() };
+        let send = |&(node, signal): &(&str, Signal)| {
+            self.shared.check_open()?;
+            let (mut life, host) = (self.shared.node(node)?.lock(), self.hosts.get(node));
+            let host = host.filter(|_| life.stage == Stage::Running).ok_or_else(|| not_running(node))?;
+            life.note_signal(signal);
+            drop(life);
+            Ok(host.ask::<u32>(Call::Signal { name: node.to_owned(), signal: signal as i32 }))
+        };
+        let sent: Vec<_> = orders.iter().map(send).collect();
+        let answers = sent.into_iter().zip(orders).map(|(sent, &(node, signal))| {
+            let pid = sent?.wait().map_err(|_| not_running(node))?;
+            Ok(SignalEvidence { pid, signal, at: Instant::now(), strays: Vec::new() })
+        });
+        answers.collect()
+    }
+
+    /// The host is asked only after a pause, as the clients' threads call this too.
+    fn state(&self, node: &NodeProcess) -> NodeState {
+        let is_paused = node.lock().paused;
+        let is_stopped =
+            is_paused && self.host(node).ask(Call::IsStopped(node.spec.id.clone())).wait() == Ok(true);
+        if is_stopped { NodeState::Stopped } else { NodeState::Running }
+    }
+
+    fn is_idle(&self, node: &NodeProcess, within: Duration) -> bool {
+        self.host(node).ask(Call::IsIdle(node.spec.id.clone(), within)).wait() == Ok(true)
+    }
+
+    fn cpu_waits(&self, node: &NodeProcess) -> CpuWaits {
+        self.host(node).cpu_waits(&node.spec.id)
+    }
+
+    fn longest_sleep(&self, node: &NodeProcess, longest: Duration) -> Option<Duration> {
+        self.host(node).ask(Call::LongestSleep(node.spec.id.clone(), longest)).wait().ok()?
+    }
+
+    /// Kills all processes, and waits for the rest of their output.
+    fn end(&self) -> Vec<i32> {
+        let running = || self.hosts.iter().filter(|(name, host)| host.is_followed(name));
+        for (name, host) in running() {
+            drop(host.ask::<u32>(Call::Signal { name: name.clone(), signal: Signal::SIGKILL as i32 }));
         }
-    };
-    host.follow(&name, Box::new(follower));
-    let console = node.spec.console.as_ref();
-    let (has_input, has_terminal) = (console.is_some(), console.is_some_and(|console| console.reads_lines()));
-    host.send(&Order::Start(Start { name: name.clone(), argv, env, has_terminal, has_input, follow }), &[]);
-    let (host, mut stdin) = (Arc::downgrade(host), File::from(stdin));
-    let forward = move || {
-        let mut buffer = [0; 16 << 10];
-        while let Ok(count @ 1..) = stdin.read(&mut buffer) {
-            let Some(host) = host.upgrade().filter(|host| host.is_followed(&name)) else { return };
-            host.send(&Order::Input(name.clone()), &buffer[..count]);
+        let deadline = Instant::now() + OUTPUT_LIMIT;
+        while running().next().is_some() && Instant::now() < deadline {
+            std::thread::sleep(Duration::from_millis(2));
         }
-    };
-    std::thread::Builder::new().name("input".into()).spawn(forward).map(drop).map_err(failed)
+        Vec::new()
+    }
 }
 
 /// Whether `path` is within the folder of the node's log.
@@ -89,7 +163,7 @@ fn note(shared: Arc<ClusterState>, id: &str, report: Option<Report>) {
             let id = id.to_owned();
             // It waits for the end of the output, which comes when the caller has dropped the follower.
             std::thread::spawn(move || {
-                watch::report_exit(&shared, &id, (pid, status, at), (asked, left_behind))
+                report_exit(&shared, &id, (pid, status, at), (asked, left_behind), || ())
             });
         }
         Some(_) => {}
@@ -106,46 +180,5 @@ fn note(shared: Arc<ClusterState>, id: &str, report: Option<Report>) {
                 survivors: Vec::new(),
             });
         }
-    }
-}
-
-/// Sends all signals before it waits for the first answer.
-pub(crate) fn signal_together(
-    shared: &ClusterState,
-    orders: &[(&str, Signal)],
-) -> Vec<Result<SignalEvidence, ClusterError>> {
-    let not_running = |node: &str| ClusterError::NotRunning { node: node.to_owned() };
-    let send = |&(node, signal): &(&str, Signal)| {
-        shared.check_open()?;
-        let (mut life, host) = (shared.node(node)?.lock(), shared.hosts.get(node));
-        let host = host.filter(|_| life.stage == Stage::Running).ok_or_else(|| not_running(node))?;
-        life.note_signal(signal);
-        drop(life);
-        Ok(host.ask::<u32>(Call::Signal { name: node.to_owned(), signal: signal as i32 }))
-    };
-    let sent: Vec<_> = orders.iter().map(send).collect();
-    let answers = sent.into_iter().zip(orders).map(|(sent, &(node, signal))| {
-        let pid = sent?.wait().map_err(|_| not_running(node))?;
-        Ok(SignalEvidence { pid, signal, at: Instant::now(), strays: Vec::new() })
-    });
-    answers.collect()
-}
-
-/// The state of a node that has not ended. The host is asked only after a pause, as the clients' threads call this too.
-pub(crate) fn state(node: &NodeProcess, host: &Session) -> NodeState {
-    let is_paused = node.lock().paused;
-    let is_stopped = is_paused && host.ask(Call::IsStopped(node.spec.id.clone())).wait() == Ok(true);
-    if is_stopped { NodeState::Stopped } else { NodeState::Running }
-}
-
-/// Kills all processes, and waits for the rest of their output.
-pub(crate) fn kill_all(hosts: &BTreeMap<String, Arc<Session>>) {
-    let running = || hosts.iter().filter(|(name, host)| host.is_followed(name));
-    for (name, host) in running() {
-        drop(host.ask::<u32>(Call::Signal { name: name.clone(), signal: Signal::SIGKILL as i32 }));
-    }
-    let deadline = Instant::now() + OUTPUT_LIMIT;
-    while running().next().is_some() && Instant::now() < deadline {
-        std::thread::sleep(Duration::from_millis(2));
     }
 }

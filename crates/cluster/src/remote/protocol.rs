@@ -8,6 +8,9 @@ use std::time::Duration;
 
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
+use tracer::{FileSystem, Traced};
+
+use crate::Change;
 
 /// How long an agent goes on without a word from the harness.
 pub(super) const LEASE: Duration = Duration::from_secs(15);
@@ -83,6 +86,17 @@ pub enum Call {
     Knock { at: Vec<SocketAddrV4>, token: String },
     /// Knocks with datagrams. `Vec<bool>`
     KnockByUdp { at: Vec<SocketAddrV4>, token: String },
+    /// Gives the node files of its own, if it sees one of these folders of other agents.
+    /// `Option<String>`: what it has to share all the same.
+    Separate(Vec<PathBuf>),
+    /// Has the process of this name traced. `()`
+    Trace(String, Traced, FileSystem),
+    /// `()`
+    Change(Change),
+    /// [`tracer::Counts`]
+    CountCalls,
+    /// `(Loss, Vec<Option<Duration>>)`: with the time since each file was last synced.
+    LosePower(Option<u64>),
     /// `u32`: the pid.
     Signal { name: String, signal: i32 },
     /// `bool`

@@ -13,11 +13,12 @@ use std::time::{Duration, Instant};
 
 use parking_lot::Mutex;
 use serde::de::DeserializeOwned;
+use tracer::{Counts, Loss};
 
 use super::protocol::{Call, Host, NODE, Order, PULSE, Report, frame, read_frame};
 use super::ssh::{self, Ssh};
-use crate::CpuWaits;
 use crate::log::Log;
+use crate::{Change, CpuWaits, Tracing};
 
 /// A host that is silent for this long is lost. That is less than the lease, so no run goes on with a host that has cleaned up.
 const LOST_AFTER: Duration = Duration::from_secs(10);
@@ -220,6 +221,25 @@ impl Session {
         let has_ended = self.line.ssh.end(CLEAN_LIMIT);
         self.line.tell_of_loss();
         has_ended
+    }
+}
+
+/// A host that does not obey is given up, as the history would name a fault that did not happen.
+impl Tracing for Session {
+    fn change(&self, change: Change) {
+        self.ask(Call::Change(change)).wait().unwrap_or_else(|why| self.give_up(why));
+    }
+
+    fn counts(&self) -> Counts {
+        self.ask(Call::CountCalls).wait().unwrap_or_default()
+    }
+
+    fn lose_power(&self, torn: Option<u64>) -> Result<Loss, String> {
+        let (mut loss, ages): (Loss, Vec<Option<Duration>>) = self.ask(Call::LosePower(torn)).wait()?;
+        for (file, age) in loss.files.iter_mut().zip(ages) {
+            file.last_synced = age.and_then(|age| Instant::now().checked_sub(age));
+        }
+        Ok(loss)
     }
 }
 

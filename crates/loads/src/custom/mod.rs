@@ -1,8 +1,8 @@
 //! `custom`: operations that a workload declares. The harness knows of each only whether it has a key and changes anything.
 
-mod declaration;
-mod draw;
-mod drawer;
+pub(crate) mod declaration;
+pub(crate) mod draw;
+pub(crate) mod drawer;
 
 use std::collections::BTreeMap;
 
@@ -13,8 +13,7 @@ use serde::Deserialize;
 
 pub use self::declaration::{Declaration, Operation};
 pub use self::draw::Draw;
-pub(crate) use self::draw::Earlier;
-pub(crate) use self::drawer::Drawer;
+
 use crate::load::{Load, Replica};
 use crate::op::OpSpec;
 
@@ -35,15 +34,6 @@ pub static CUSTOM: Load = Load {
     replica: Replica::Nothing,
     // Only the user's checker knows what an answer shows.
     shows_change: |_| true,
-    checks: &[
-        "availability",
-        "served",
-        "always-served",
-        "recovery",
-        "crashes",
-        "forbidden-lines",
-        "assertions",
-    ],
     describe,
     custom: Some(&Declaration { operations: Vec::new(), setup: Vec::new(), end: Vec::new() }),
     ..Load::DEFAULT

@@ -419,7 +419,11 @@ fn broken(name: &str, kinds: &[&'static str], count: u64) -> Checked {
 #[test]
 fn every_failing_run_fits_on_a_screen() {
     // A run has only the checks of its load.
-    let names = loads::LOADS.iter().map(|load| load.checks).max_by_key(|names| names.len()).unwrap();
+    let names = loads::LOADS
+        .iter()
+        .map(|load| checks::of_load(load).map(|it| it.name).collect::<Vec<_>>())
+        .max_by_key(|names| names.len())
+        .unwrap();
     let kinds = ["diverged", "lost-update", "lamport", "phantom-value", "relabelled", "reordered"];
     let mut seen = std::collections::BTreeSet::new();
     for (checks, ways, count) in [(1, 1, 1), (1, 6, 90), (4, 2, 28), (11, 3, 5304), (names.len(), 6, 9)] {

@@ -1,6 +1,7 @@
 //! Selects the directed links affected by a fault.
 
-use super::kinds::{Draw, Effect, Fault, table};
+use super::draw::Draw;
+use super::kinds::kind::{Effect, Fault, table};
 use super::roles::Role;
 use super::roster::Roster;
 use super::target::Target;

@@ -97,7 +97,8 @@ struct NodeUnderFault {
     is_dismissed: bool,
     /// The operator keeps it down.
     is_held: bool,
-    pid: u32,
+    /// `None`: the harness has not started it.
+    pid: Option<u32>,
 }
 
 impl NodeUnderFault {
@@ -174,12 +175,16 @@ pub struct Nemesis<W> {
 impl<W: World> Nemesis<W> {
     /// Creates a nemesis for `nodes` (id and pid), all of which must be up. Times of the schedule are
     /// relative to the `epoch` passed to [`Nemesis::run`].
-    pub fn new(world: W, schedule: Vec<ScheduledFault>, nodes: &[(String, u32)]) -> Self {
-        let up = |(name, pid): &(String, u32)| NodeUnderFault {
+    pub fn new<P: Copy + Into<Option<u32>>>(
+        world: W,
+        schedule: Vec<ScheduledFault>,
+        nodes: &[(String, P)],
+    ) -> Self {
+        let up = |(name, pid): &(String, P)| NodeUnderFault {
             name: name.clone(),
             alive: true,
             is_member: true,
-            pid: *pid,
+            pid: (*pid).into(),
             ..NodeUnderFault::default()
         };
         let mut nemesis = Self {
@@ -449,7 +454,7 @@ impl<W: World> Nemesis<W> {
 
     fn escalate(&mut self, node: usize, pid: u32) {
         let NodeUnderFault { name, ending, pid: current, .. } = &self.nodes[node];
-        if *current == pid && *ending == Some(HowDown::Stop) {
+        if *current == Some(pid) && *ending == Some(HowDown::Stop) {
             self.world.signal(&[(name, NodeSignal::End(HowDown::Kill))]);
             self.nodes[node].ending = Some(HowDown::Kill);
         }
@@ -483,7 +488,7 @@ impl<W: World> Nemesis<W> {
             self.nodes[at].ended_early = Some(exit);
             return;
         }
-        if self.nodes[at].pid != exit.pid {
+        if self.nodes[at].pid != Some(exit.pid) {
             return;
         }
         let expected = self.nodes[at].ending.is_some();
@@ -506,7 +511,7 @@ impl<W: World> Nemesis<W> {
         node.starting = false;
         match started {
             Ok(pid) => {
-                (node.alive, node.pid, node.paused, node.ending) = (true, pid, false, None);
+                (node.alive, node.pid, node.paused, node.ending) = (true, Some(pid), false, None);
                 match node.ended_early.take() {
                     Some(exit) => self.exited(name, exit, now),
                     // Faults that have begun since apply to it now.

@@ -1,4 +1,4 @@
-//! `cluster.hosts` and `cluster.addresses`: nodes on other machines, and what a workload cannot ask of them.
+//! `cluster.hosts` and `cluster.addresses`: nodes on other machines.
 
 use std::collections::BTreeMap;
 use std::net::Ipv4Addr;
@@ -6,29 +6,7 @@ use std::net::Ipv4Addr;
 use serde_json::{Value as Json, json};
 
 use crate::Workload;
-use crate::fault::ScheduledFault;
-use crate::fault::when::When;
-use cluster::sandbox::Limits;
 use config::{Field, Section, list};
-use histories::history::Impact;
-
-/// The kinds of faults that hosts can carry out.
-const CARRIED_OUT: [&str; 14] = [
-    "kill",
-    "stop",
-    "restart",
-    "pause",
-    "slow",
-    "wipe",
-    "run",
-    "join",
-    "leave",
-    "upgrade",
-    "partition",
-    "drop",
-    "delay",
-    "jitter",
-];
 
 pub(super) fn schema() -> Json {
     json!({ "type": "object", "additionalProperties": { "type": "string", "minLength": 1 } })
@@ -70,7 +48,7 @@ pub(super) fn addresses(field: &Field<'_>) -> Option<BTreeMap<String, Ipv4Addr>>
     Some(entries.iter().filter_map(|(entry, field)| Some((entry.key.clone(), address(field)?))).collect())
 }
 
-/// Refuses what no host could carry out. What depends on the hosts is refused when the run has reached them.
+/// Reports hosts that do not fit the nodes.
 pub(crate) fn check(section: &Section<'_>, workload: &Workload) {
     let Workload { cluster, roster, .. } = workload;
     let expected = format!("expected {}", list(&roster.nodes, "or"));
@@ -103,47 +81,7 @@ pub(crate) fn check(section: &Section<'_>, workload: &Workload) {
             );
         }
     }
-    let any = |has: fn(&crate::ClusterSpec) -> bool| workload.layout().of_nodes().any(has);
-    let keys = [
-        (
-            any(|spec| spec.cwd.is_some()),
-            "`cwd`",
-            "expected `copy` in its place, which gives each node the folder",
-        ),
-        (any(|spec| spec.container.is_some()), "an image", "expected a `command` that the hosts can run"),
-        (any(|spec| !spec.names.is_empty()), "`names`", "expected no `names`: hosts keep their own"),
-        (workload.runs_already(), "`at`", "expected at most one of them"),
-        (cluster.dir.is_some(), "`dir`", "expected no `dir`: a host keeps the node's files in its TMPDIR"),
-        (!cluster.shared.is_empty(), "`shared`", "expected no `shared`: hosts have no folder in common"),
-        (any(|spec| spec.limits != Limits::default()), "`limits`", "expected no limit but `log`"),
-        (workload.client.maelstrom.is_some(), "Maelstrom's protocol", "expected nodes that have a network"),
-    ];
-    for (_, key, remedy) in keys.into_iter().filter(|(is_there, ..)| *is_there) {
-        field.fail(format!("cannot be combined with {key}"), remedy);
-    }
-    let mut refused = BTreeMap::new();
-    for fault in &workload.faults {
-        refused.extend(lacking(fault, roster).map(|why| (fault.f, why)));
-    }
-    for (kind, why) in refused {
-        let help =
-            format!("leave `{kind}` out of [[fault]] and [chaos], or run this workload on one machine");
-        field.fail_help(format!("cannot carry out `{kind}`"), why, Some(help));
-    }
-}
-
-/// Why `fault` cannot be carried out on hosts.
-fn lacking(fault: &ScheduledFault, nodes: &[String]) -> Option<&'static str> {
-    if !fault.drawn && fault.pending.as_ref().is_some_and(|pending| pending.when == When::Carried) {
-        return Some("`when = \"carried\"` reads the messages between nodes, which are not seen on hosts");
-    }
-    // By its kind: a fault that is aimed at a role has no demands yet.
-    match fault.f {
-        _ if fault.cuts_clients(nodes) => Some("clients are never cut off from hosts"),
-        kind if CARRIED_OUT.contains(&kind) => None,
-        kind if Impact::of(kind).is_some_and(Impact::is_on_links) => {
-            Some("between hosts there are only `partition`, `drop`, `delay` and `jitter`")
-        }
-        _ => Some("the disks and clocks of hosts are left alone"),
+    if !cluster.at.is_empty() {
+        field.fail("cannot be combined with `at`", "expected at most one of them");
     }
 }

@@ -7,6 +7,7 @@ use serde_json::{Value as Json, json};
 
 use super::{CheckMode, Settle};
 use crate::fault::kinds::duration_schema;
+use checks::{Check, Understands};
 use clients::load::LoadSpec;
 use config::{Field, Key, Section, key, list};
 use loads::{Replica, Values};
@@ -32,6 +33,7 @@ pub(super) mod program;
 mod provision;
 pub(super) mod setup;
 mod templates;
+pub(super) mod unmet;
 pub(super) mod watches;
 
 pub(super) fn text_schema() -> Json {
@@ -124,23 +126,24 @@ pub(super) static CHECKS: LazyLock<Vec<Key>> = LazyLock::new(|| {
     checks::CHECKS.iter().map(|check| key(check.name, check.about, modes)).collect()
 });
 
-/// The checks that need not tell from a value which write it is of.
-const JUDGE_REPEATED_VALUES: [&str; 11] = [
-    "linearizability",
-    "leader",
-    "availability",
-    "served",
-    "always-served",
-    "replies",
-    "goals",
-    "recovery",
-    "crashes",
-    "forbidden-lines",
-    "assertions",
-];
-
-fn repeats_values(load: &LoadSpec) -> bool {
-    load.inputs.values == Values::Small && load.kind.replica == Replica::Values
+/// Why `check` cannot judge `load`, and a word for what is in the way.
+fn misfit(check: &Check, load: &LoadSpec) -> Option<(String, &'static str)> {
+    let kind = load.kind;
+    if !check.loads.contains(&kind) {
+        let judged: Vec<String> = check.loads.iter().map(|load| format!("\"{load}\"")).collect();
+        return Some((
+            format!("is for loads of kind {}, but [load] has kind \"{kind}\"", list(&judged, "or")),
+            "this kind",
+        ));
+    }
+    if load.inputs.values == Values::Small
+        && kind.replica == Replica::Values
+        && check.understands != Understands::Anything
+    {
+        return Some(("needs unique values, but `load.values` is \"small\"".to_owned(), "these values"));
+    }
+    let (op, _) = load.ops().find(|(op, weight)| *weight > 0 && check.unknown_ops(kind).contains(op))?;
+    Some((format!("cannot judge `{}`, which is in `load.mix`", op.name), "this mix"))
 }
 
 /// Reads `[checks]`, of which those that are `built_in` must be able to judge `load`.
@@ -153,31 +156,13 @@ pub(super) fn checks(
     let mut is_valid = true;
     for (entry, field) in section.fields() {
         let load = load.filter(|_| built_in.field(&entry.key).is_some());
-        if let Some(kind) = load.map(|load| load.kind)
-            && checks::find(&entry.key).is_some()
-            && !kind.checks.contains(&entry.key.as_str())
+        if let Some((check, load)) = checks::find(&entry.key).zip(load)
+            && let Some((why, what)) = misfit(check, load)
         {
-            let judged: Vec<String> =
-                loads::judged_by(&entry.key).map(|load| format!("\"{load}\"")).collect();
-            field.fail(
-                format!("is for loads of kind {}, but [load] has kind \"{kind}\"", list(&judged, "or")),
-                format!("checks for this kind are {}", list(kind.checks, "and")),
-            );
+            let fitting: Vec<&str> =
+                checks::CHECKS.iter().filter(|it| misfit(it, load).is_none()).map(|it| it.name).collect();
+            field.fail(why, format!("checks for {what} are {}", list(&fitting, "and")));
             is_valid = false;
-        } else if let Some(load) = load.filter(|load| load.kind.checks.contains(&entry.key.as_str())) {
-            if repeats_values(load) && !JUDGE_REPEATED_VALUES.contains(&entry.key.as_str()) {
-                let label = format!("checks for these values are {}", list(&JUDGE_REPEATED_VALUES, "and"));
-                field.fail("needs unique values, but `load.values` is \"small\"", label);
-                is_valid = false;
-            }
-            let is_mixed = |op| load.ops().any(|(mixed, weight)| mixed == op && weight > 0);
-            let mut unfit =
-                load.kind.only_for.iter().filter(|(_, checks)| !checks.contains(&entry.key.as_str()));
-            if let Some((op, checks)) = unfit.find(|(op, _)| is_mixed(*op)) {
-                let title = format!("cannot judge `{}`, which is in `load.mix`", op.name);
-                field.fail(title, format!("checks for this mix are {}", list(checks, "and")));
-                is_valid = false;
-            }
         }
         match field.word(&CheckMode::NAMES).and_then(CheckMode::from_name) {
             Some(mode) => checks.push((entry.key.clone(), mode)),

@@ -77,7 +77,7 @@ pub(crate) fn nodes<'a>(
             client.get("command").is_some()
                 || client.get("protocol").is_some_and(|entry| super::client::is_library(&entry.node.val))
         });
-        let is_installed = top.field("needs").is_none() && layout.cluster.hosts.is_empty();
+        let is_installed = top.field("needs").is_none() && cluster.offer().has(checks::Capability::Folders);
         let trial = Trial { layout, root, is_installed, has_client_program };
         let places =
             |spec: &ClusterSpec| (0..roster.len()).filter(|at| spec.nodes.contains(&roster[*at])).collect();
@@ -105,31 +105,6 @@ pub(crate) fn nodes<'a>(
         }
     }
     Nodes { cluster, groups, roster: Some(roster), versions, needs, setup: steps.unwrap_or_default() }
-}
-
-/// Reports the checks in `section` that cannot judge such a cluster, as they would be `unknown` in every run.
-pub(crate) fn refuse_checks(
-    section: &Section<'_>,
-    (roster, groups): (&Roster, &[Group]),
-    faults: &[ScheduledFault],
-) {
-    let changes = |fault: &ScheduledFault| Maintenance::of(fault.f).is_some_and(Maintenance::changes_members);
-    let is_fixed = roster.first_members().len() == roster.len() && !faults.iter().any(changes);
-    for (check, field) in
-        section.fields().filter_map(|(entry, field)| Some((checks::find(&entry.key)?, field)))
-    {
-        let cluster = match () {
-            () if check.needs_fixed_members && !is_fixed => {
-                "with spares, joins, leaves or nodes without clients"
-            }
-            () if check.needs_whole_replicas() && groups.iter().any(|group| group.is_shard) => "of shards",
-            () => continue,
-        };
-        field.fail(
-            format!("cannot judge a cluster {cluster}"),
-            "expected a check such as `linearizability` or `convergence`",
-        );
-    }
 }
 
 /// Reports groups and members where the clients' protocol knows only a fixed list of equal nodes.

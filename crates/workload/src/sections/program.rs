@@ -8,7 +8,7 @@ use crate::fault::CLIENTS;
 use crate::render::render_program;
 use clients::load::LoadSpec;
 use config::built_in::program_instead_of;
-use config::{Field, Section, list};
+use config::{Field, Section};
 use loads::Replica;
 
 /// The keys of `[client]` that only a program has.
@@ -77,17 +77,5 @@ pub(crate) fn check_load(field: &Field<'_>, load: &LoadSpec) {
     }
     if load.repeat > 0.0 {
         field.fail("gets messages without an id, so they cannot be repeated", "expected no `load.repeat`");
-    }
-}
-
-/// Reports those of `[checks]` that could not judge `load` through a driver that chooses the node by itself.
-pub(crate) fn refuse_checks_of_nodes(section: &Section<'_>, load: &LoadSpec) {
-    let needs_nodes = |name: &&str| checks::find(name).is_some_and(checks::Check::needs_nodes);
-    let (refused, others): (Vec<&str>, Vec<&str>) = load.kind.checks.iter().copied().partition(needs_nodes);
-    for field in refused.into_iter().filter_map(|name| section.field(name)) {
-        field.fail(
-            "needs to know which node performs each operation, which `client.failover` leaves to the driver",
-            format!("expected {}", list(&others, "or")),
-        );
     }
 }

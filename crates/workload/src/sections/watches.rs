@@ -1,6 +1,7 @@
 //! `load.subscribers` and `load.delivery`, whose meaning depends on the client and the checks.
 
 use super::program::MAX_PROCESSES;
+use checks::WATCH;
 use clients::client::Protocol;
 use clients::load::{LoadSpec, Plan};
 use config::{Section, list};
@@ -17,8 +18,8 @@ pub(crate) fn of_program(section: &Section<'_>, load: &mut LoadSpec, is_shared: 
         load.subscribers = 0;
         return;
     };
-    if !load.kind.checks.contains(&watch::CHECK) {
-        let kinds: Vec<String> = loads::judged_by(watch::CHECK).map(|kind| format!("\"{kind}\"")).collect();
+    if !WATCH.loads.contains(&load.kind) {
+        let kinds: Vec<String> = WATCH.loads.iter().map(|kind| format!("\"{kind}\"")).collect();
         let title = format!("is {}, but a load of kind \"{}\" has no events", load.subscribers, load.kind);
         field.fail(title, format!("expected no `subscribers`, or the kind {}", list(&kinds, "or")));
         return;
@@ -68,8 +69,7 @@ pub(crate) fn check(section: &Section<'_>, load: &LoadSpec, protocol: &Protocol)
 
 /// Reports the check of watchers in `[checks]`, if there are none.
 pub(crate) fn refuse_check(checks: &Section<'_>, load: &LoadSpec, protocol: &Protocol) {
-    let is_idle =
-        load.kind.checks.contains(&watch::CHECK) && !(protocol.is_program() && load.subscribers > 0);
+    let is_idle = WATCH.loads.contains(&load.kind) && !(protocol.is_program() && load.subscribers > 0);
     if let Some(field) = checks.field(watch::CHECK).filter(|_| is_idle) {
         field.fail("has no watchers to judge", "expected a `client.command`, and subscribers = 1 in [load]");
     }

@@ -25,6 +25,7 @@ pub static COMMITTED_OFFSETS: Check = Check {
     default_mode: |_| None,
     needs: &[Need::FinalReads],
     check: |run| judge(run, committed_offsets),
+    loads: &[&loads::KAFKA],
     ..Check::DEFAULT
 };
 

@@ -30,6 +30,7 @@ pub static KAFKA: Check = Check {
     needs: &[Need::FinalReads],
     counted: &[("polled", "polled message", "polled messages")],
     check,
+    loads: &[&loads::KAFKA],
     ..Check::DEFAULT
 };
 

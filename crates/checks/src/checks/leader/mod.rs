@@ -39,13 +39,14 @@ mod violation;
 use std::collections::{BTreeMap, BTreeSet};
 
 use crate::counts;
+use crate::excuses::beside_others;
 use crate::facts::reach::answers::Answers;
-use crate::facts::reach::windows::{Window, end_of_load, group, windows};
+use crate::facts::reach::windows::{Window, end_of_load, group, is_majority, of_majorities};
 use crate::facts::reach::{Reach, members};
-use crate::facts::{Facts, LifeId, NodeId};
+use crate::facts::{Facts, LifeId, NodeId, membership};
 use crate::findings::Findings;
 use crate::findings::text::{at, list};
-use crate::{Check, CheckMode, Need, Sight};
+use crate::{Capability, Check, CheckMode, Need, Sight, Understands};
 use histories::history::hash::FastMap;
 use histories::history::{Op, Phase};
 use violation::{LeaderClaim, LeaderViolation};
@@ -80,9 +81,15 @@ pub static LEADER: Check = Check {
             ("writes_after_a_newer_leader", deposed),
             ("windows", judged),
         ]);
-        findings.conclude(facts, evidence, unknown)
+        beside_others(
+            run,
+            findings.conclude(facts, evidence, unknown),
+            &["two-leaders-one-term", "no-leader"],
+        )
     },
-    needs_fixed_members: true,
+    loads: &[&loads::REGISTER, &loads::BROADCAST, &loads::LOG],
+    understands: Understands::Anything,
+    requires: &[Capability::WholeReplicas],
     ..Check::DEFAULT
 };
 
@@ -183,7 +190,7 @@ fn led_at_once(facts: &Facts, led: &[LeaderClaim]) -> Option<(NodeId, NodeId)> {
 fn leaderless_for_long<'h>(facts: &Facts<'h>) -> Option<GroupInterval<'h>> {
     let reach = Reach::new(facts.history);
     let answers = Answers::new(&reach, facts.history);
-    let windows = windows(&reach, facts.history, reach.total() / 2 + 1);
+    let windows = of_majorities(&reach, facts.history, 1);
     windows.into_iter().find_map(|window| {
         let quiet = leaderless(window, seen_leading(&answers, window)).into_iter();
         let mut awake = quiet.flat_map(|(from_ns, to_ns)| answers.awake(window.group, true, from_ns, to_ns));
@@ -202,14 +209,15 @@ fn leaderless_throughout<'h>(facts: &Facts<'h>) -> Option<GroupInterval<'h>> {
     leaderless(run, led).into_iter().find_map(|(from_ns, to_ns)| {
         let elect_ns = history.elect_within_ns(from_ns, to_ns)?;
         let group = group(&reach, history, from_ns, to_ns);
-        let is_majority = 2 * group.count_ones() as usize > reach.total();
+        let is_majority = is_majority(&reach, history, Window { from_ns, until_ns: to_ns, group });
         (is_majority && to_ns - from_ns > elect_ns).then(|| (reach.names(group), (from_ns, to_ns)))
     })
 }
 
 /// Answers of nodes that led at that time, with or without a term.
 fn answers_of_leaders<'h>(facts: &Facts<'h>) -> impl Iterator<Item = (&'h Op, NodeId)> {
-    facts.history.ops.iter().filter_map(|op| {
+    let is_fixed = facts.history.has_fixed_members();
+    facts.history.ops.iter().filter_map(move |op| {
         let (claim, name) = (op.claim.as_ref()?, op.node.as_deref()?);
         let node = facts.nodes.find(name)?;
         let leads = match &*op.f {
@@ -219,7 +227,10 @@ fn answers_of_leaders<'h>(facts: &Facts<'h>) -> impl Iterator<Item = (&'h Op, No
             }
             _ => false,
         };
-        (op.is_ok() && leads).then_some((op, node))
+        // Before it has joined, a node may lead a cluster of its own.
+        let is_member =
+            || membership::was_member(facts.history, name, op.invoked_ns, op.end_ns()) == Some(true);
+        (op.is_ok() && leads && (is_fixed || is_member())).then_some((op, node))
     })
 }
 
@@ -252,11 +263,11 @@ fn judge_deposed<'h>(
     led: &[LeaderClaim<'h>],
     findings: &mut Findings<LeaderViolation<'h>>,
 ) -> u64 {
-    let nodes = facts.history.contract.nodes.len() as u64;
-    let meets = |quorum: u64| quorum + nodes / 2 + 1 > nodes;
-    if !facts.history.contract.write_quorum.is_some_and(meets) {
-        return 0;
-    }
+    // The voters were a majority of at least those who were members throughout.
+    let meets = |until_ns: u64| {
+        let (least, most) = membership::count(facts.history, 0, until_ns);
+        facts.history.contract.write_quorum.is_some_and(|quorum| quorum + least / 2 + 1 > most)
+    };
     let mut writes: Vec<LeaderClaim> = led.iter().copied().filter(|led| &*led.op.f != "status").collect();
     writes.retain(|led| led.op.claim.as_ref().is_none_or(|claim| claim.achieved != Some(false)));
     writes.sort_by_key(|led| (led.op.invoked_ns, led.op.index));
@@ -269,7 +280,10 @@ fn judge_deposed<'h>(
                 newest = Some(*led);
             }
         }
-        let Some(newest) = newest.filter(|newest| newest.term != write.term) else { continue };
+        let Some(newest) = newest.filter(|newest| newest.term != write.term && meets(write.op.end_ns()))
+        else {
+            continue;
+        };
         after += 1;
         if write.term < newest.term && facts.nothing_forgotten(write.op.end_ns()) {
             findings.add(facts, LeaderViolation::Deposed { newer: newest, write });
@@ -302,7 +316,7 @@ fn judge_windows<'h>(facts: &Facts<'h>, findings: &mut Findings<LeaderViolation<
         history.elect_within_ns(*from_ns, *to_ns).is_some_and(|elect_ns| to_ns - from_ns >= elect_ns.max(1))
     };
     let late = |(from_ns, to_ns): &(u64, u64)| to_ns - from_ns > elect_ms.saturating_mul(1_000_000);
-    for window in windows(&reach, history, reach.total() / 2 + 1) {
+    for window in of_majorities(&reach, history, 1) {
         let group = || reach.names(window.group);
         let mut doubtful = None;
         for quiet in leaderless(window, seen_leading(&answers, window)).into_iter().filter(long) {

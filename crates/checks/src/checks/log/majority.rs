@@ -13,7 +13,7 @@ use crate::facts::reach::Reach;
 use crate::facts::reach::windows::windows;
 use crate::findings::proofs::{Proofs, node};
 use crate::findings::text::{at, duration, list};
-use crate::{Check, CheckResult, Run, Sight, Verdict, counts};
+use crate::{Capability, Check, CheckResult, Run, Sight, Verdict, counts};
 use histories::history::Op;
 use histories::history::hash::FastMap;
 
@@ -22,10 +22,11 @@ pub static MAJORITY_WRITES: Check = Check {
     about: "While a minority is away, the other nodes of a log acknowledge messages again within `elect-within`.",
     must_see: &[Sight::Answer],
     default_mode: |_| None,
-    needs_fixed_members: true,
     yields_name: true,
     counted: &[("outages", "outage", "outages")],
     check,
+    loads: &[&loads::LOG],
+    requires: &[Capability::Processes, Capability::FixedMembers],
     ..Check::DEFAULT
 };
 

@@ -58,7 +58,7 @@ use serde_json::{Map, Value as Json, json};
 use crate::counts;
 use crate::facts::own_texts::WithoutOwnTexts;
 use crate::findings::messages::conclude;
-use crate::{Check, Measures, Verdict};
+use crate::{Capability, Check, Measures, Verdict};
 use facts::{Logs, Topic};
 pub use majority::MAJORITY_WRITES;
 
@@ -118,7 +118,8 @@ pub static LOG: Check = Check {
         }
         result
     },
-    needs_fixed_members: true,
+    loads: &[&loads::LOG],
+    requires: &[Capability::FixedMembers],
     ..Check::DEFAULT
 };
 

@@ -31,6 +31,7 @@ mod unseen;
 pub mod violation;
 
 use crate::counts;
+use crate::excuses::beside_others;
 use crate::facts::quorums::{DeclaredQuorums, acked};
 use crate::facts::reach::Reach;
 use crate::findings::Findings;
@@ -118,8 +119,11 @@ pub static QUORUM: Check = Check {
         if contract.elect_within_ms.is_some() {
             evidence.insert("windows".into(), windows.judged.into());
         }
-        findings.conclude(facts, evidence, unknown)
+        beside_others(
+            run,
+            findings.conclude(facts, evidence, unknown),
+            &["two-values-one-version", "refused-with-quorum"],
+        )
     },
-    needs_fixed_members: true,
     ..Check::DEFAULT
 };

@@ -14,7 +14,7 @@
 use super::anomaly::QuorumViolation;
 use crate::facts::quorums::{DeclaredQuorums, acked};
 use crate::facts::reach::answers::Answers;
-use crate::facts::reach::windows::windows;
+use crate::facts::reach::windows::of_majorities;
 use crate::facts::reach::{MARGIN_NS, NodeSet, Reach, members};
 use crate::facts::{Facts, WriteId};
 use crate::findings::Findings;
@@ -46,9 +46,9 @@ pub fn judge(
     let history = facts.history;
     let mut found = Windows::default();
     let Some(quorum) = declared.write else { return found };
-    let majority = declared.nodes / 2 + 1;
+
     let answers = Answers::new(reach, history);
-    for window in windows(reach, history, majority.max(quorum) as usize) {
+    for window in of_majorities(reach, history, quorum as usize) {
         let Some(elect_ns) = history.elect_within_ns(window.from_ns, window.until_ns) else {
             return found;
         };

@@ -36,7 +36,14 @@ pub struct Reads {
 /// Judges all strong reads.
 pub fn judge(facts: &Facts, declared: DeclaredQuorums, findings: &mut Findings<QuorumViolation>) -> Reads {
     let mut found = Reads::default();
-    let Some(overlap) = declared.overlap() else { return found };
+    let is_fixed = facts.history.has_fixed_members();
+    let overlap = |write: WriteId, read: &Observation| match is_fixed {
+        true => declared.overlap(),
+        false => {
+            DeclaredQuorums::between(facts.history, facts.write(write).op.invoked_ns, read.answered_ns())
+                .overlap()
+        }
+    };
     let mut keys: FastMap<KeyId, (Vec<WriteId>, Vec<ObservationId>)> = FastMap::default();
     for (id, write) in facts.writes.iter().enumerate().filter(|(_, write)| acked(write)) {
         keys.entry(write.key).or_default().0.push(id as WriteId);
@@ -58,10 +65,12 @@ pub fn judge(facts: &Facts, declared: DeclaredQuorums, findings: &mut Findings<Q
             while let Some(write) = writes.next_if(|id| facts.write(*id).acked_ns() < read.asked_ns()) {
                 newest.take(facts, write);
             }
-            let Some(latest) = newest.latest else { continue };
+            let Some(latest) = newest.latest.filter(|latest| overlap(*latest, read).is_some()) else {
+                continue;
+            };
             found.judged += 1;
             let Some((missed, older)) = newest.missed_by(facts, read, latest) else { continue };
-            if lost_copies(facts, facts.write(missed), read) >= overlap {
+            if lost_copies(facts, facts.write(missed), read) >= overlap(missed, read).unwrap_or(0) {
                 continue;
             }
             let by_version =
@@ -124,14 +133,15 @@ impl Newest {
 /// contradicts that.
 pub fn older_in_time(facts: &Facts, observation: &Observation, writer: WriteId, newer: &Write) -> bool {
     let older = facts.write(writer);
-    let ordered = DeclaredQuorums::of(facts.history).ordering().is_some() && led(older) && led(newer);
+    if !(acked(older) && older.key == newer.key && older.acked_ns() < newer.op.invoked_ns) {
+        return false;
+    }
+    let declared = DeclaredQuorums::between(facts.history, older.op.invoked_ns, newer.op.end_ns());
+    let ordered = declared.ordering().is_some() && led(older) && led(newer);
     let versions = older.stamp.zip(newer.stamp).is_some() && observation.stamp.is_some() && !ordered;
     let relabelled = observation.explicit
         && observation.stamp.zip(older.stamp).is_some_and(|(shown, own)| shown.differs(own));
-    acked(older)
-        && older.key == newer.key
-        && older.acked_ns() < newer.op.invoked_ns
-        && (!versions || relabelled)
+    !versions || relabelled
 }
 
 /// Whether the answer says that a leader took the write.

@@ -91,7 +91,7 @@ pub fn write(facts: &Facts, lost: &LostWrite) -> Description {
     let write = facts.write(lost.write);
     let nodes: Vec<&str> = lost.snapshots.iter().map(|(node, _)| facts.node_name(*node)).collect();
     let quorum = facts.history.contract.write_quorum.unwrap_or_default();
-    let total = facts.history.contract.nodes.len();
+    let total = DeclaredQuorums::of(facts.history).nodes;
     let mut ops = facts.proof(&[Witness::Write(lost.write)]);
     ops.extend(lost.snapshots.iter().map(|(_, op)| *op));
     ops.extend(lost.before.iter().map(|id| facts.write(*id).op.index));

@@ -17,7 +17,9 @@ const SIGKILL: i32 = 9;
 pub fn reason(history: &History, facts: &Facts, declared: DeclaredQuorums) -> Option<String> {
     let quorum = declared.write?;
     let leaves_too_few = |fault: &&Fault| {
-        let left = history.contract.nodes.len().saturating_sub(fault.target.len()) as u64;
+        let left = DeclaredQuorums::between(history, fault.began_ns, fault.began_ns)
+            .nodes
+            .saturating_sub(fault.target.len() as u64);
         fault.took_effect && fault.does(&[Impact::EndsProcess]) && (1..quorum).contains(&left)
     };
     let kills = history.faults.iter().filter(leaves_too_few);

@@ -56,7 +56,7 @@ use crate::counts;
 use crate::facts::misread;
 use crate::facts::own_texts::WithoutOwnTexts;
 use crate::findings::messages::conclude;
-use crate::{Check, CheckResult, Run, Verdict};
+use crate::{Capability, Check, CheckResult, Run, Verdict};
 use facts::Broadcasts;
 pub use level::OrderLevel;
 pub use power::blamable;
@@ -66,7 +66,6 @@ pub static TOTAL_ORDER: Check = Check {
     name: "total-order",
     about: "Every process delivers the same messages, once, in one order that respects cause and effect.",
     check: |run| OrderLevel::Total.check(run),
-    needs_fixed_members: true,
     ..ORDER
 };
 
@@ -74,7 +73,6 @@ pub static SAME_ORDER: Check = Check {
     name: "same-order",
     about: "Every process delivers the same messages, once, in the same order.",
     check: |run| OrderLevel::Same.check(run),
-    needs_fixed_members: true,
     ..ORDER
 };
 
@@ -82,7 +80,6 @@ pub static CAUSAL_ORDER: Check = Check {
     name: "causal-order",
     about: "Every process delivers the same messages, once, each after those that its sender had seen.",
     check: |run| OrderLevel::Causal.check(run),
-    needs_fixed_members: true,
     ..ORDER
 };
 
@@ -90,7 +87,6 @@ pub static FIFO_ORDER: Check = Check {
     name: "fifo-order",
     about: "Every process delivers the same messages, once, those of each sender in its order.",
     check: |run| OrderLevel::Fifo.check(run),
-    needs_fixed_members: true,
     ..ORDER
 };
 
@@ -99,12 +95,16 @@ pub static ANY_ORDER: Check = Check {
     yields_name: true,
     about: "Every process delivers the same messages, once.",
     check: |run| OrderLevel::Any.check(run),
-    needs_fixed_members: true,
     ..ORDER
 };
 
-const ORDER: Check =
-    Check { default_mode: |_| None, counted: &[("processes", "process", "processes")], ..Check::DEFAULT };
+const ORDER: Check = Check {
+    default_mode: |_| None,
+    counted: &[("processes", "process", "processes")],
+    loads: &[&loads::BROADCAST],
+    requires: &[Capability::FixedMembers],
+    ..Check::DEFAULT
+};
 
 impl OrderLevel {
     fn check(self, run: &Run) -> CheckResult {

@@ -33,7 +33,7 @@ use std::collections::BTreeMap;
 
 use crate::findings::proofs::Proofs;
 use crate::findings::text::counted;
-use crate::{Check, CheckResult, Need, Run, Sight, Verdict, counts};
+use crate::{Capability, Check, CheckResult, Need, Run, Sight, Understands, Verdict, counts};
 use histories::history::Phase;
 use histories::history::model::Agreement;
 use judge::{Anomaly, Judged};
@@ -55,6 +55,9 @@ pub static WATCH: Check = Check {
         ("compacted", "event excused as compacted", "events excused as compacted"),
     ],
     check,
+    loads: &[&loads::REGISTER, &loads::LOG],
+    understands: Understands::UniqueValues,
+    requires: &[Capability::WholeReplicas],
     ..Check::DEFAULT
 };
 

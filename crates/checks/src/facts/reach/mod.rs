@@ -95,7 +95,7 @@ impl<'h> Reach<'h> {
             spans.push((dead_ns, life.started_ns.saturating_sub(MARGIN_NS)));
             dead_ns = dead_ns.max(life.ended_ns.unwrap_or(u64::MAX));
         }
-        if !lives.is_empty() {
+        if !lives.is_empty() || !history.is_final_member(name) {
             spans.push((dead_ns, u64::MAX));
         }
         for fault in history.faults.iter().filter(|fault| fault.does(&[Impact::PausesProcess])) {

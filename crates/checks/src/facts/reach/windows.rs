@@ -11,7 +11,8 @@
 //! A window ends [`MARGIN_NS`](super::MARGIN_NS) early, because a process may have died before that was detected.
 
 use super::{MARGIN_NS, NodeSet, Reach, members};
-use histories::history::{Fault, History, Phase};
+use crate::facts::membership;
+use histories::history::{Fault, History, Maintenance, Phase};
 
 /// The search for groups is exponential, so larger clusters have no windows.
 const MAX_NODES: usize = 16;
@@ -41,6 +42,41 @@ pub fn windows(reach: &Reach, history: &History, least: usize) -> Vec<Window> {
         (fits && undisturbed(reach, window)).then_some(window)
     });
     found.collect()
+}
+
+/// Whether the group of `window` consisted of members, and was a majority of them, while none came or went. Nodes without clients may be
+/// needed for an election, so they must have been up and left alone.
+pub fn is_majority(reach: &Reach, history: &History, Window { from_ns, until_ns, group }: Window) -> bool {
+    let (_, most) = membership::count(history, from_ns, until_ns);
+    let is_member = |node: &&str| membership::was_member(history, node, from_ns, until_ns) == Some(true);
+    let faults = || {
+        history
+            .faults
+            .iter()
+            .filter(|it| it.began_ns < until_ns && it.ended_ns.is_none_or(|end| end > from_ns))
+    };
+    let others: Vec<&str> = membership::others(history).collect();
+    let disturbs = |fault: &Fault| {
+        Maintenance::of(&fault.f).is_some_and(Maintenance::changes_members)
+            || fault.target.iter().any(|node| others.contains(&&**node))
+            || fault.links().iter().any(|(from, to)| others.contains(from) && others.contains(to))
+    };
+    2 * u64::from(group.count_ones()) > most
+        && reach.names(group).iter().all(is_member)
+        && others.iter().all(|node| is_up(history, node, from_ns, until_ns))
+        && !faults().any(disturbs)
+}
+
+/// The [`windows`] whose group [is a majority](is_majority).
+pub fn of_majorities(reach: &Reach, history: &History, least: usize) -> Vec<Window> {
+    windows(reach, history, least).into_iter().filter(|window| is_majority(reach, history, *window)).collect()
+}
+
+fn is_up(history: &History, node: &str, from_ns: u64, to_ns: u64) -> bool {
+    history.lives.get(node).into_iter().flatten().any(|life| {
+        life.ready_ns.is_some_and(|ready_ns| ready_ns <= from_ns)
+            && life.ended_ns.is_none_or(|ended_ns| ended_ns >= to_ns)
+    })
 }
 
 /// Time of the last event seen by clients, after which the harness stops the nodes.
@@ -95,13 +131,8 @@ pub fn group(reach: &Reach, history: &History, from_ns: u64, to_ns: u64) -> Node
                 fault.target.iter().filter_map(|node| reach.find(node)).fold(0, |set, node| set | 1 << node);
         }
     }
-    let up = members(reach.all() & !affected).filter(|node| {
-        let lives = history.lives.get(reach.names[*node]).map_or(&[][..], |lives| lives);
-        lives.iter().any(|life| {
-            life.ready_ns.is_some_and(|ready_ns| ready_ns <= from_ns)
-                && life.ended_ns.is_none_or(|ended_ns| ended_ns >= to_ns)
-        })
-    });
+    let up =
+        members(reach.all() & !affected).filter(|node| is_up(history, reach.names[*node], from_ns, to_ns));
     let up = up.fold(0, |up, node| up | 1 << node);
     largest(up, &links)
 }

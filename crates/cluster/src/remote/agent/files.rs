@@ -5,6 +5,7 @@ use std::io::{self, Write as _};
 use std::os::unix::fs::{PermissionsExt as _, symlink};
 use std::path::Path;
 
+use super::home::OUTSIDE;
 use super::tool::Tool;
 use crate::remote::protocol::{Entry, INITIAL, NODE, TEMPORARY};
 
@@ -30,7 +31,8 @@ pub(super) fn put(path: &Path, entry: &Entry, bytes: &[u8]) -> io::Result<()> {
 pub(super) fn renew(folder: &Path) -> Result<(u64, u64), String> {
     let [initial, node, temporary] = [INITIAL, NODE, TEMPORARY].map(|name| folder.join(name));
     let mut written = (0, 0);
-    for (own, first) in [(&node, Some(initial.as_path())), (&temporary, None)] {
+    for (own, first) in [(&node, Some(initial.as_path())), (&temporary, None), (&folder.join(OUTSIDE), None)]
+    {
         if own.symlink_metadata().is_ok() {
             count(own, first, &mut written)
                 .and_then(|()| fs::remove_dir_all(own))

@@ -2,6 +2,7 @@
 
 mod files;
 mod firewall;
+mod home;
 mod queues;
 mod running;
 mod sockets;
@@ -14,9 +15,11 @@ use std::os::fd::AsFd as _;
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::sync::mpsc::{self, Sender};
+use std::time::Duration;
 
 use parking_lot::Mutex;
 use serde::Serialize;
+use tracer::Loss;
 
 use self::firewall::Firewall;
 use self::running::Running;
@@ -40,14 +43,18 @@ struct Agent {
 }
 
 /// Serves the harness until it disconnects or the lease ends, then kills all processes. The caller must exit on return.
+/// `is_home`: it only holds the namespaces of another agent's node.
 ///
 /// # Errors
 /// It was not started by the harness.
-pub fn serve() -> io::Result<()> {
+pub fn serve(is_home: bool) -> io::Result<()> {
     let folder = std::env::current_dir()?;
-    if std::env::current_exe()? != folder.join(PROGRAM) || folder.read_dir()?.count() != 1 {
+    if std::env::current_exe()? != folder.join(PROGRAM) || !is_home && folder.read_dir()?.count() != 1 {
         let what = "`harness agent` is started by `harness run --hosts`; there is nothing to do by hand";
         return Err(io::Error::new(io::ErrorKind::InvalidInput, what));
+    }
+    if is_home {
+        return home::hold(folder);
     }
     let mut output = std::fs::File::from(io::stdout().as_fd().try_clone_to_owned()?);
     writeln!(output, "\n{GREETING}")?;
@@ -107,6 +114,21 @@ fn json(answer: impl Serialize) -> Result<serde_json::Value, String> {
     serde_json::to_value(answer).map_err(|error| error.to_string())
 }
 
+/// As much of `loss` as fits a frame, with the time since each file was last synced.
+fn for_the_wire(mut loss: Loss) -> (Loss, Vec<Option<Duration>>) {
+    const MOST_PATHS: usize = 200;
+    let mut room = 2 << 20;
+    loss.files.sort_by_key(|file| std::cmp::Reverse(file.bytes));
+    loss.files.truncate(MOST_PATHS);
+    loss.names.truncate(MOST_PATHS);
+    for file in &mut loss.files {
+        file.content.drain(..file.content.len().saturating_sub(room));
+        room -= file.content.len();
+    }
+    let ages = loss.files.iter().map(|file| Some(file.last_synced?.elapsed())).collect();
+    (loss, ages)
+}
+
 /// Knocks at all addresses at once.
 fn knock_at<T: Send + Default>(all: &[SocketAddrV4], knock: impl Fn(SocketAddrV4) -> T + Sync) -> Vec<T> {
     std::thread::scope(|scope| {
@@ -151,7 +173,14 @@ impl Agent {
         match call {
             Call::Describe => json(&self.host),
             Call::Stored => self.unstored.lock().take().map_or(json(()), Err),
-            Call::Renew => json(files::renew(&self.host.folder)?),
+            Call::Renew => json(self.running.renew()?),
+            Call::Separate(others) => {
+                json(others.iter().any(|it| it.exists()).then(|| self.running.separate()).flatten())
+            }
+            Call::Trace(name, traced, model) => json(self.running.trace(name, traced, model)?),
+            Call::Change(change) => self.running.tracer().map(|tracer| tracer.change(change)).and_then(json),
+            Call::CountCalls => json(self.running.tracer()?.counts()),
+            Call::LosePower(torn) => json(for_the_wire(self.running.tracer()?.lose_power(torn)?)),
             Call::Open { ports, token } => {
                 let (mut reserved, mut doors) = (self.reserved.lock(), self.doors.lock());
                 doors.clear();

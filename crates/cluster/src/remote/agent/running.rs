@@ -5,14 +5,18 @@ use std::fs::File;
 use std::io::{self, Read, Seek as _, Write as _};
 use std::os::fd::OwnedFd;
 use std::path::PathBuf;
-use std::sync::Arc;
 use std::sync::mpsc::{self, Receiver, RecvTimeoutError, Sender};
+use std::sync::{Arc, OnceLock};
 use std::time::{Duration, Instant};
 
 use parking_lot::Mutex;
+use tracer::{FileSystem, Traced, Tracer};
 
+use super::files;
+use super::home::Home;
 use crate::remote::protocol::{NODE, Report, Start, Stream};
-use crate::{Cluster, ClusterError, Launch, NodeEvent, NodeSpec, terminal};
+use crate::sandbox::Jail;
+use crate::{Cluster, ClusterError, Launch, NodeEvent, NodeSpec, Tracing, terminal};
 
 /// How often a followed file is read.
 const POLL: Duration = Duration::from_millis(10);
@@ -22,6 +26,7 @@ const DRAIN_LIMIT: Duration = Duration::from_secs(2);
 pub(super) type Tell = Arc<dyn Fn(&Report, &[u8]) + Send + Sync>;
 
 struct Supervised {
+    jail: Jail,
     cluster: Arc<Cluster>,
     events: Mutex<Receiver<NodeEvent>>,
 }
@@ -31,11 +36,56 @@ pub(super) struct Running {
     tell: Tell,
     all: Mutex<BTreeMap<String, Arc<Supervised>>>,
     inputs: Mutex<BTreeMap<String, Sender<Vec<u8>>>>,
+    home: Mutex<Option<Home>>,
+    /// With the name of the process that it follows.
+    tracer: OnceLock<(String, (Arc<Tracer>, Traced))>,
 }
 
 impl Running {
     pub fn new(folder: PathBuf, tell: Tell) -> Self {
-        Self { folder, tell, all: Mutex::default(), inputs: Mutex::default() }
+        Self {
+            folder,
+            tell,
+            all: Mutex::default(),
+            inputs: Mutex::default(),
+            home: Mutex::default(),
+            tracer: OnceLock::new(),
+        }
+    }
+
+    /// Gives the processes files of their own. Returns what they have to share all the same.
+    pub fn separate(&self) -> Option<String> {
+        let common = match Home::make(&self.folder) {
+            Ok(home) => self.home.lock().insert(home).made.1.clone(),
+            Err(why) => return Some(format!("all files outside their folders ({why})")),
+        };
+        let common: Vec<_> = common.iter().map(|folder| folder.display().to_string()).collect();
+        (!common.is_empty()).then(|| common.join(", "))
+    }
+
+    /// As [`files::renew`]. An overlay does not notice that its files were changed from outside, so it is made anew.
+    pub fn renew(&self) -> Result<(u64, u64), String> {
+        let mut home = self.home.lock();
+        let is_separate = home.take().is_some();
+        let written = files::renew(&self.folder)?;
+        *home = is_separate.then(|| Home::make(&self.folder)).transpose()?;
+        Ok(written)
+    }
+
+    pub fn trace(&self, name: String, traced: Traced, model: FileSystem) -> Result<(), String> {
+        tracer::probe(traced).map_err(|why| why.to_string())?;
+        let tracer =
+            Tracer::start(&name, traced, vec![self.followed(&name)]).map_err(|error| error.to_string())?;
+        tracer.set_file_system(model);
+        self.tracer.set((name, (Arc::new(tracer), traced))).map_err(|_| "it is traced already".to_owned())
+    }
+
+    pub fn tracer(&self) -> Result<&dyn Tracing, String> {
+        Ok(&*self.tracer.get().ok_or("it is not traced")?.1.0)
+    }
+
+    fn followed(&self, name: &str) -> PathBuf {
+        self.folder.join(format!("{name}.followed"))
     }
 
     pub fn cluster(&self, name: &str) -> Result<Arc<Cluster>, String> {
@@ -62,7 +112,7 @@ impl Running {
         let (input, typed) = mpsc::channel();
         self.inputs.lock().insert(start.name.clone(), input);
         let (supervised, tell) = (self.supervised(&start.name), Arc::clone(&self.tell));
-        let followed = self.folder.join(format!("{}.followed", start.name));
+        let followed = self.followed(&start.name);
         std::thread::spawn(move || {
             let name = start.name.clone();
             if let Err(error) = supervised.and_then(|it| live(&it, start, followed, typed, &tell)) {
@@ -74,7 +124,9 @@ impl Running {
     }
 
     fn supervised(&self, name: &str) -> Result<Arc<Supervised>, ClusterError> {
-        if let Some(known) = self.all.lock().get(name) {
+        let machine = self.home.lock().as_ref().map(|home| home.made.0.clone()).unwrap_or_default();
+        let jail = Jail { machine, ..Jail::default() };
+        if let Some(known) = self.all.lock().get(name).filter(|known| known.jail == jail) {
             return Ok(Arc::clone(known));
         }
         let spec = NodeSpec {
@@ -87,14 +139,14 @@ impl Running {
             log_limit_bytes: 0,
             ports: Vec::new(),
             links: Vec::new(),
-            jail: Default::default(),
+            jail: jail.clone(),
             console: None,
-            tracer: None,
+            tracer: self.tracer.get().filter(|(own, _)| own == name).map(|(_, tracer)| tracer.clone()),
         };
         let (tell, events) = mpsc::channel();
         let launch = Launch { run_id: "agent".to_owned(), epoch: Instant::now(), program: None };
         let cluster = Arc::new(Cluster::launch(launch, vec![spec], tell)?);
-        let supervised = Arc::new(Supervised { cluster, events: events.into() });
+        let supervised = Arc::new(Supervised { jail, cluster, events: events.into() });
         self.all.lock().insert(name.to_owned(), Arc::clone(&supervised));
         Ok(supervised)
     }
@@ -103,12 +155,13 @@ impl Running {
     pub fn end(&self) {
         // Nobody is left to tell of survivors.
         self.all.lock().values().for_each(|it| drop(it.cluster.shutdown()));
+        self.home.lock().take();
     }
 }
 
 /// Errors only if the process does not start.
 fn live(
-    Supervised { cluster, events }: &Supervised,
+    Supervised { cluster, events, .. }: &Supervised,
     Start { name, argv, mut env, has_terminal, has_input, follow }: Start,
     followed: PathBuf,
     typed: Receiver<Vec<u8>>,

@@ -6,17 +6,20 @@ use std::time::Duration;
 use serde_json::{Value as Json, json};
 use tracer::Skew;
 
-use super::kind::{node, optional};
-use super::{Draw, Effect, Fault, FaultKind, duration_schema, table};
+use super::kind::{Effect, Fault, FaultKind, node, optional, table};
 use crate::fault::Demand;
+use crate::fault::draw::Draw;
+use crate::fault::duration::duration_schema;
 use crate::fault::fold::MAX_JUMP_NS;
 use crate::fault::target::Target;
+use checks::Capability;
 use config::units::{self, show_duration};
 use config::{Field, Key, Val, key, table_schema};
 
 pub(super) static CLOCK: FaultKind = FaultKind {
     name: "clock",
     about: "The clock of the node and its children jumps, drifts or strobes; it is right again when `for` has passed.",
+    needs: &[Capability::Tracer],
     decode,
     schema: || table_schema(KEYS, &["node"]),
     draw: draw_any,

@@ -5,16 +5,18 @@ use std::time::Duration;
 
 use serde_json::json;
 
-use super::kind::{node, optional, pattern_schema};
-use super::{Draw, Effect, Fault, FaultKind, table};
+use super::kind::{Effect, Fault, FaultKind, node, optional, pattern_schema, table};
 use crate::fault::Demand;
+use crate::fault::draw::Draw;
 use crate::fault::files::{Damage, FilePattern, HowDamaged};
 use crate::fault::target::Target;
+use checks::Capability;
 use config::{Field, Key, Val, key, table_schema, units};
 
 pub(super) static CORRUPT_FILE: FaultKind = FaultKind {
     name: "corrupt-file",
     about: "The node is killed, bits of one of its files are flipped or its end is cut off, and the node is started again.",
+    needs: &[Capability::Processes, Capability::Folders],
     decode,
     schema: || json!({ "anyOf": [Target::schema(), table_schema(KEYS, &["node"])] }),
     draw: |draw, target| {

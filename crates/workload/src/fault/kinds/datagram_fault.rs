@@ -3,8 +3,9 @@
 use crate::fault::roster::Roster;
 use serde_json::{Value as Json, json};
 
-use super::{Draw, Fault};
+use super::kind::Fault;
 use crate::fault::Impairment;
+use crate::fault::draw::Draw;
 use crate::fault::links::{FROM, LinkFault, Links, TO};
 use crate::fault::target::Target;
 use config::units::show_duration;

@@ -5,15 +5,18 @@ use std::time::Duration;
 
 use serde_json::{Value as Json, json};
 
-use super::{Fault, FaultKind, duration_schema};
+use super::kind::{Fault, FaultKind};
 use crate::fault::Impairment;
+use crate::fault::duration::duration_schema;
 use crate::fault::links::{FROM, LinkFault, Links, TO};
+use checks::Capability;
 use config::units::show_duration;
 use config::{Field, Key, key, table_schema};
 
 pub(super) static DELAY: FaultKind = FaultKind {
     name: "delay",
     about: "Data on the links is delayed by a fixed time, plus up to `jitter`, in order.",
+    needs: &[Capability::Links],
     decode,
     schema,
     draw: |draw, target| {

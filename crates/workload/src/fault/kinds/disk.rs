@@ -5,16 +5,19 @@ use std::time::Duration;
 
 use tracer::Disk;
 
-use super::kind::{node, optional, truth_schema};
-use super::{Draw, Effect, Fault, FaultKind, duration_schema, table};
+use super::kind::{Effect, Fault, FaultKind, node, optional, table, truth_schema};
 use crate::fault::Demand;
+use crate::fault::draw::Draw;
+use crate::fault::duration::duration_schema;
 use crate::fault::target::Target;
+use checks::Capability;
 use config::units::show_duration;
 use config::{Field, Key, Val, key, table_schema};
 
 pub(super) static DISK: FaultKind = FaultKind {
     name: "disk",
     about: "The node's syncs fail or are slow, or its disk is full; if it ends then, it is started again after `for`.",
+    needs: &[Capability::Tracer],
     decode,
     schema: || table_schema(KEYS, &["node"]),
     draw: |draw, target| {

@@ -5,15 +5,19 @@ use std::time::Duration;
 
 use serde_json::{Value as Json, json};
 
-use super::{Fault, FaultKind, delay::LONGEST, duration_schema};
+use super::delay::LONGEST;
+use super::kind::{Fault, FaultKind};
 use crate::fault::Impairment;
+use crate::fault::duration::duration_schema;
 use crate::fault::links::{FROM, LinkFault, Links, TO};
+use checks::Capability;
 use config::units::show_duration;
 use config::{Field, Key, key, table_schema};
 
 pub(super) static JITTER: FaultKind = FaultKind {
     name: "jitter",
     about: "Data on the links is delayed by a random time up to the given one, in order.",
+    needs: &[Capability::Links],
     decode,
     schema,
     draw: |draw, target| fault(Links::from_target(target), Duration::from_millis(draw.rng.between(20, 300))),

@@ -1,13 +1,15 @@
 //! `kill`: sends SIGKILL to the process group.
 
+use super::kind::{Fault, FaultKind};
 use super::node_fault::NodeFault;
-use super::{Fault, FaultKind};
 use crate::fault::target::Target;
 use crate::fault::{Demand, HowDown};
+use checks::Capability;
 
 pub(super) static KILL: FaultKind = FaultKind {
     name: "kill",
     about: "SIGKILL to the node's process group; it is started again when `for` has passed.",
+    needs: &[Capability::Processes],
     decode: |field, nodes| Target::decode(field, nodes).map(fault),
     schema: Target::schema,
     draw: |_, target| fault(target),

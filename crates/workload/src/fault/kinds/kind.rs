@@ -9,6 +9,7 @@ use serde_json::{Value as Json, json};
 use crate::fault::draw::Draw;
 use crate::fault::target::Target;
 use crate::fault::{Demand, HowDown};
+use checks::Capability;
 use config::{Field, Section};
 use histories::history::{Impact, Maintenance};
 
@@ -21,6 +22,8 @@ pub struct FaultKind {
     pub name: &'static str,
     /// What it does, in one sentence.
     pub about: &'static str,
+    /// What a run must offer for it.
+    pub needs: &'static [Capability],
     /// Decodes the value of its key, and reports errors in it.
     pub decode: Decode,
     /// The JSON Schema of the value of its key.

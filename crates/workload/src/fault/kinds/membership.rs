@@ -2,17 +2,20 @@
 
 use std::time::Duration;
 
+use super::kind::{Effect, Fault, FaultKind};
 use super::node_fault::NodeFault;
-use super::{Draw, Effect, Fault, FaultKind};
+use crate::fault::draw::Draw;
 use crate::fault::roles::Role;
 use crate::fault::roster::Roster;
 use crate::fault::target::Target;
 use crate::fault::{Demand, Work};
+use checks::Capability;
 use config::Field;
 
 pub(super) static JOIN: FaultKind = FaultKind {
     name: "join",
     about: "A spare, or a node that has left, is started with new files and becomes a member.",
+    needs: &[Capability::Processes],
     decode: |field, nodes| {
         let target = of_replicas(field, nodes)?;
         if !matches!(target, Target::Names(_) | Target::One | Target::All) {
@@ -32,6 +35,7 @@ pub(super) static JOIN: FaultKind = FaultKind {
 pub(super) static LEAVE: FaultKind = FaultKind {
     name: "leave",
     about: "The node is removed from the cluster, and gets no more clients.",
+    needs: &[Capability::Processes],
     decode: |field, nodes| of_replicas(field, nodes).map(leave),
     schema: Target::schema,
     draw: |_, target| {

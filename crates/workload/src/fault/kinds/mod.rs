@@ -16,7 +16,7 @@ mod drop;
 mod duplicate;
 mod jitter;
 mod kill;
-mod kind;
+pub(super) mod kind;
 mod membership;
 mod node_fault;
 mod partition;

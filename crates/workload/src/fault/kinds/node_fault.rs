@@ -1,7 +1,8 @@
 //! Common part of the faults that do the same to each of some nodes.
 
-use super::{Draw, Effect, Fault};
+use super::kind::{Effect, Fault};
 use crate::fault::Demand;
+use crate::fault::draw::Draw;
 use crate::fault::target::Target;
 
 #[derive(Debug)]

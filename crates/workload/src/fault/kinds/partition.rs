@@ -3,17 +3,20 @@
 use crate::fault::roster::Roster;
 use serde_json::{Value as Json, json};
 
-use super::{Draw, Effect, Fault, FaultKind};
+use super::kind::{Effect, Fault, FaultKind};
+use crate::fault::draw::Draw;
 use crate::fault::links::{Links, some_links};
 use crate::fault::roles::Role;
 use crate::fault::shapes::{Pairs, between, random_split, ring, show, split};
 use crate::fault::target::{self, Target, minority};
 use crate::fault::{CLIENTS, Demand, Impairment};
+use checks::Capability;
 use config::{Field, Key, Val, key, table_schema};
 
 pub(super) static PARTITION: FaultKind = FaultKind {
     name: "partition",
     about: "Links are cut: data sent on them is held without an error, and arrives after the heal.",
+    needs: &[Capability::Links],
     decode,
     schema,
     draw: draw_any,

@@ -3,16 +3,18 @@
 use crate::fault::roster::Roster;
 use serde_json::json;
 
-use super::kind::{node, optional, pattern_schema, truth_schema};
-use super::{Draw, Effect, Fault, FaultKind, table};
+use super::kind::{Effect, Fault, FaultKind, node, optional, pattern_schema, table, truth_schema};
+use crate::fault::draw::Draw;
 use crate::fault::files::FilePattern;
 use crate::fault::target::Target;
 use crate::fault::{AtCall, Demand, Point};
+use checks::Capability;
 use config::{Field, Key, Val, key, table_schema};
 
 pub(super) static POWER_LOSS: FaultKind = FaultKind {
     name: "power-loss",
     about: "The node dies silently and loses what it has not synced; it is started again when `for` has passed.",
+    needs: &[Capability::Tracer],
     decode,
     schema: || json!({ "anyOf": [Target::schema(), table_schema(KEYS, &["node"])] }),
     draw: |draw, target| Box::new(PowerLoss { target, is_torn: draw.rng.below(2) == 0, at_call: None }),

@@ -5,14 +5,18 @@ use std::time::Duration;
 
 use serde_json::Value as Json;
 
-use super::{Fault, FaultKind, datagram_fault, duration_schema};
+use super::datagram_fault;
+use super::kind::{Fault, FaultKind};
 use crate::fault::Impairment;
+use crate::fault::duration::duration_schema;
 use crate::fault::links::{FROM, TO};
+use checks::Capability;
 use config::{Field, Key, key};
 
 pub(super) static REORDER: FaultKind = FaultKind {
     name: "reorder",
     about: "A share of the datagrams on the links is held back until later ones have overtaken it.",
+    needs: &[Capability::Messages],
     decode,
     schema,
     draw: |draw, target| {

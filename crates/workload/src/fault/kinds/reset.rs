@@ -3,15 +3,18 @@
 use crate::fault::roster::Roster;
 use serde_json::{Value as Json, json};
 
-use super::{Draw, Effect, Fault, FaultKind};
+use super::kind::{Effect, Fault, FaultKind};
+use crate::fault::draw::Draw;
 use crate::fault::links::{FROM, Links, TO, some_links};
 use crate::fault::target::Target;
 use crate::fault::{Demand, Impairment};
+use checks::Capability;
 use config::{Field, Key, Val, table_schema};
 
 pub(super) static RESET: FaultKind = FaultKind {
     name: "reset",
     about: "Connections on the links are reset, and new ones too while it is in force.",
+    needs: &[Capability::Messages],
     decode,
     schema,
     draw: |_, target| Box::new(Reset::Touching(target)),

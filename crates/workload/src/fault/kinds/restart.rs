@@ -2,14 +2,16 @@
 
 use std::time::Duration;
 
+use super::kind::{Fault, FaultKind};
 use super::node_fault::NodeFault;
-use super::{Fault, FaultKind};
 use crate::fault::target::Target;
 use crate::fault::{Demand, HowDown};
+use checks::Capability;
 
 pub(super) static RESTART: FaultKind = FaultKind {
     name: "restart",
     about: "SIGTERM, then started again: at once when it has ended, or when `for` has passed.",
+    needs: &[Capability::Processes],
     decode: |field, nodes| Target::decode(field, nodes).map(fault),
     schema: Target::schema,
     draw: |_, target| fault(target),

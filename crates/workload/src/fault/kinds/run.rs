@@ -4,8 +4,9 @@ use std::time::Duration;
 
 use serde_json::{Value as Json, json};
 
-use super::{Draw, Effect, Fault, FaultKind, table};
+use super::kind::{Effect, Fault, FaultKind, table};
 use crate::fault::command::{self, UserFault};
+use crate::fault::draw::Draw;
 use crate::fault::roster::Roster;
 use crate::fault::target::Target;
 use crate::fault::{Demand, Work};
@@ -14,6 +15,7 @@ use config::{Field, Key, Val, did_you_mean, key, list, table_schema};
 pub(super) static RUN: FaultKind = FaultKind {
     name: "run",
     about: "A command of your own runs with the node's network and files; its `undo` runs when `for` has passed.",
+    needs: &[],
     decode,
     schema,
     draw: |draw, target| {

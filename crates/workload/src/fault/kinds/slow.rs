@@ -5,16 +5,19 @@ use std::time::Duration;
 
 use serde_json::{Value as Json, json};
 
-use super::kind::node;
-use super::{Draw, Effect, Fault, FaultKind, duration_schema, table};
+use super::kind::{Effect, Fault, FaultKind, node, table};
 use crate::fault::Demand;
+use crate::fault::draw::Draw;
+use crate::fault::duration::duration_schema;
 use crate::fault::target::Target;
+use checks::Capability;
 use config::units::show_duration;
 use config::{Field, Key, Val, key, table_schema};
 
 pub(super) static SLOW: FaultKind = FaultKind {
     name: "slow",
     about: "The node runs only a share of the time: it is stopped and continued once each period.",
+    needs: &[Capability::Processes],
     decode,
     schema,
     draw: draw_any,

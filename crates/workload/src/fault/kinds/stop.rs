@@ -1,13 +1,15 @@
 //! `stop`: sends SIGTERM to the process group.
 
+use super::kind::{Fault, FaultKind};
 use super::node_fault::NodeFault;
-use super::{Fault, FaultKind};
 use crate::fault::target::Target;
 use crate::fault::{Demand, HowDown};
+use checks::Capability;
 
 pub(super) static STOP: FaultKind = FaultKind {
     name: "stop",
     about: "SIGTERM (SIGKILL after 2 s) to the node's process group; it is started again when `for` has passed.",
+    needs: &[Capability::Processes],
     decode: |field, nodes| Target::decode(field, nodes).map(fault),
     schema: Target::schema,
     draw: |_, target| fault(target),

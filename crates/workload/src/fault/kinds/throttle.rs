@@ -3,15 +3,17 @@
 use crate::fault::roster::Roster;
 use serde_json::{Value as Json, json};
 
-use super::{Fault, FaultKind};
+use super::kind::{Fault, FaultKind};
 use crate::fault::Impairment;
 use crate::fault::links::{FROM, LinkFault, Links, TO};
+use checks::Capability;
 use config::units::{rate, show_size};
 use config::{Field, Key, key, table_schema};
 
 pub(super) static THROTTLE: FaultKind = FaultKind {
     name: "throttle",
     about: "The links carry at most the given number of bytes a second.",
+    needs: &[Capability::Messages],
     decode,
     schema,
     draw: |draw, target| fault(Links::from_target(target), draw.rng.between(2, 32) << 10),

@@ -4,16 +4,18 @@ use std::time::Duration;
 
 use serde_json::json;
 
-use super::kind::node;
-use super::{Draw, Effect, Fault, FaultKind, table};
+use super::kind::{Effect, Fault, FaultKind, node, table};
+use crate::fault::draw::Draw;
 use crate::fault::roster::{INITIAL, Roster};
 use crate::fault::target::Target;
 use crate::fault::{Demand, Work};
+use checks::Capability;
 use config::{Field, Key, Val, did_you_mean, key, list, table_schema};
 
 pub(super) static UPGRADE: FaultKind = FaultKind {
     name: "upgrade",
     about: "The nodes are restarted as a version of `[versions]`, each when the one before it is ready again.",
+    needs: &[Capability::Processes],
     decode,
     schema: || json!({ "anyOf": [Target::schema(), table_schema(KEYS, &["node", "to"])] }),
     draw: |draw, target| {

@@ -2,14 +2,17 @@
 
 use std::time::Duration;
 
+use super::kind::{Effect, Fault, FaultKind};
 use super::node_fault::NodeFault;
-use super::{Draw, Effect, Fault, FaultKind};
 use crate::fault::Demand;
+use crate::fault::draw::Draw;
 use crate::fault::target::Target;
+use checks::Capability;
 
 pub(super) static WIPE: FaultKind = FaultKind {
     name: "wipe",
     about: "The node is killed, and started again with its files as they were before its first start.",
+    needs: &[Capability::Processes],
     decode: |field, nodes| Target::decode(field, nodes).map(fault),
     schema: Target::schema,
     draw: |_, target| fault(target),

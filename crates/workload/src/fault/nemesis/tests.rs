@@ -464,7 +464,7 @@ fn a_fault_that_the_heal_overtakes_is_recorded_if_it_was_long_due() {
     outbox.send(Message::Heal(mpsc::channel().0)).unwrap();
     outbox.send(Message::Leave).unwrap();
     let epoch = Instant::now().checked_sub(Duration::from_secs(5)).unwrap();
-    let (ineffective, _) = Nemesis::new(FakeWorld::default(), schedule, &[]).run(epoch, &inbox);
+    let (ineffective, _) = Nemesis::new::<u32>(FakeWorld::default(), schedule, &[]).run(epoch, &inbox);
     assert_eq!(ineffective.iter().map(|fault| &*fault.label).collect::<Vec<_>>(), ["missed"]);
 }
 

@@ -6,8 +6,9 @@ use std::time::{Duration, Instant};
 
 use nix::sys::signal::Signal;
 
-use super::life::{ClusterState, NodeProcess, Stage, send};
-use super::process::{self, Pid};
+use super::warded::{Warded, send};
+use crate::life::{NodeProcess, Stage};
+use crate::process::{self, Pid};
 
 /// Time limit for listing a node's descendants before a signal.
 const LIST_LIMIT: Duration = Duration::from_micros(500);
@@ -47,7 +48,7 @@ pub(crate) struct StraySignal<'a> {
 
 /// Sends each signal to all processes of its node outside the group. Reads the process table once for all
 /// nodes, as that can take tens of milliseconds on a busy machine.
-pub(crate) fn signal_all(shared: &ClusterState, aims: &mut [StraySignal<'_>]) {
+pub(crate) fn signal_all(shared: &Warded, aims: &mut [StraySignal<'_>]) {
     for _ in 0..ROUNDS {
         let table = process::table();
         // Still a descendant of the warden, so the pid has not been reused.
@@ -74,7 +75,7 @@ pub(crate) fn signal_all(shared: &ClusterState, aims: &mut [StraySignal<'_>]) {
 
 /// Continues processes of these nodes that stop themselves after a SIGCONT: `script`, `sudo` and shells do when they
 /// learn that their child was stopped.
-pub(crate) fn keep_running(shared: &Arc<ClusterState>, nodes: Vec<String>) {
+pub(crate) fn keep_running(shared: &Arc<Warded>, nodes: Vec<String>) {
     if nodes.is_empty() {
         return;
     }
@@ -82,7 +83,7 @@ pub(crate) fn keep_running(shared: &Arc<ClusterState>, nodes: Vec<String>) {
     let watch = move || {
         for wait_ms in CHECKS_MS {
             std::thread::sleep(Duration::from_millis(wait_ms));
-            for node in nodes.iter().filter_map(|node| shared.nodes.get(node)) {
+            for node in nodes.iter().filter_map(|node| shared.state.nodes.get(node)) {
                 let leader = node.lock().pid;
                 let stopped: Vec<Pid> = shared
                     .processes(node, leader)

@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 
 use parking_lot::Mutex;
@@ -13,7 +14,6 @@ use histories::history::Impact;
 use histories::history::nemesis::{DatagramTotals, LinkTotals};
 use histories::history::recorder::Recorder;
 use network::LinkPolicy;
-use workload::Workload;
 use workload::fault::{Demand, Impairment, ScheduledFault};
 
 /// The links of a fault are asked for one after the other, and one look at the hosts serves them all.
@@ -24,7 +24,8 @@ const EPHEMERAL: u16 = 32_768;
 pub struct Filters {
     places: Vec<Place>,
     /// Whether a fault loses a share of the packets, whose evidence needs the number of the others.
-    has_loss: bool,
+    has_loss: AtomicBool,
+    has_queues: bool,
     backoffs: Backoffs,
     state: Mutex<State>,
 }
@@ -74,33 +75,30 @@ fn told_apart(
     })
 }
 
+/// By its kind: one that is aimed at a role has no links yet.
+fn is_on_links(fault: &ScheduledFault) -> bool {
+    Impact::of(fault.f).is_some_and(Impact::is_on_links)
+}
+
+fn refuse(fault: &ScheduledFault, why: String) -> String {
+    format!("\"{}\" cannot be carried out: {why}", fault.label)
+}
+
 impl Filters {
-    /// Gives each host its table, if the workload has faults on links.
+    /// Gives each host its table, if one of `faults` is on links, and queues if one is a delay or `delays` are to come.
+    /// `first_free`: a number that no fault has, nor any greater one.
     ///
     /// # Errors
     /// Why one of them cannot be carried out, with the remedy.
     pub(super) fn install(
-        workload: &Workload,
+        faults: &[ScheduledFault],
         places: &[Place],
-        recorder: &Arc<Recorder>,
+        (recorder, first_free): (&Arc<Recorder>, u64),
+        delays: bool,
     ) -> Result<Option<Self>, String> {
-        // By their kinds: one that is aimed at a role has no links yet.
-        let is_on_links = |fault: &&ScheduledFault| Impact::of(fault.f).is_some_and(Impact::is_on_links);
-        let faults: Vec<_> = workload.faults.iter().filter(is_on_links).collect();
+        let faults: Vec<_> = faults.iter().filter(|fault| is_on_links(fault)).collect();
         let Some(first) = faults.first() else { return Ok(None) };
-        let refuse =
-            |fault: &ScheduledFault, why: String| format!("\"{}\" cannot be carried out: {why}", fault.label);
-        let ids = &workload.roster.nodes;
-        for fault in &faults {
-            if let Some((one, other)) = told_apart(fault, ids, |one, other| are_alike(places, one, other)) {
-                let (one, other) = (&ids[one], &ids[other]);
-                let why = format!(
-                    "{one} and {other} have one address, so their packets cannot be told apart. Give each a host of its own, or use \
-                     only partitions that name both on the same side"
-                );
-                return Err(refuse(fault, why));
-            }
-        }
+
         for (at, place) in places.iter().enumerate() {
             let Some((_, clients)) = place.clients else { continue };
             if let Some(peer) =
@@ -109,29 +107,32 @@ impl Filters {
                 let why = format!(
                     "the clients come to {} from {}, as {} does, and would be cut off with it. Run the harness on a machine that is \
                      none of the hosts",
-                    place.node, clients.source, ids[*peer]
+                    place.node, clients.source, places[*peer].node
                 );
                 return Err(refuse(first, why));
             }
         }
-        let with = |impact| faults.iter().find(|fault| Impact::of(fault.f) == Some(impact));
-        let delay = with(Impact::DelaysMessages);
+        let delay = faults.iter().find(|fault| Impact::of(fault.f) == Some(Impact::DelaysMessages));
         let ports = places.iter().map(|place| place.ports.iter().copied().collect()).collect();
-        let first_free = workload.faults.iter().map(|fault| fault.id + 1).max().unwrap_or_default();
+
         let filters = Self {
             places: places.to_vec(),
-            has_loss: with(Impact::LosesDatagrams).is_some(),
+            has_loss: false.into(),
+            has_queues: delays || delay.is_some(),
             backoffs: Backoffs::new(places, recorder, first_free),
             state: Mutex::new(State { ports, ..State::default() }),
         };
+        faults.iter().try_for_each(|fault| filters.admit(fault))?;
         let all: Vec<_> = places
             .iter()
             .enumerate()
             .map(|(at, place)| (place, filters.rules(&filters.state.lock(), at)))
             .collect();
         at_once(&all, |(place, rules)| {
-            let guarded =
-                place.session.ask::<()>(Call::Guard { rules: rules.clone(), delays: delay.is_some() }).wait();
+            let guarded = place
+                .session
+                .ask::<()>(Call::Guard { rules: rules.clone(), delays: filters.has_queues })
+                .wait();
             guarded.map_err(|why| {
                 format!(
                     "\"{}\" cannot be carried out on {}: {why}",
@@ -141,6 +142,25 @@ impl Filters {
             })
         })?;
         Ok(Some(filters))
+    }
+
+    /// The error says why these rules cannot carry out `fault`.
+    pub(super) fn admit(&self, fault: &ScheduledFault) -> Result<(), String> {
+        let ids: Vec<String> = self.places.iter().map(|place| place.node.clone()).collect();
+        let alike = told_apart(fault, &ids, |one, other| are_alike(&self.places, one, other));
+        if let Some((one, other)) = alike.filter(|_| is_on_links(fault)) {
+            let (one, other) = (&ids[one], &ids[other]);
+            let why = format!(
+                "{one} and {other} have one address, so their packets cannot be told apart. Give each a host of its own, or use \
+                 only partitions that name both on the same side"
+            );
+            return Err(refuse(fault, why));
+        }
+        if Impact::of(fault.f) == Some(Impact::DelaysMessages) && !self.has_queues {
+            return Err(refuse(fault, "the hosts need `tc` and netem for it (docs/hosts.md)".to_owned()));
+        }
+        self.has_loss.fetch_or(Impact::of(fault.f) == Some(Impact::LosesDatagrams), Ordering::Relaxed);
+        Ok(())
     }
 
     fn link(&self, from: &str, to: &str) -> Option<(usize, usize)> {
@@ -208,7 +228,7 @@ impl Filters {
             lost_connects: arrived.cut_connects,
             delayed_bytes: counts(from, to).delayed_bytes,
             datagrams: DatagramTotals {
-                delivered: if self.has_loss { arrived.passed_packets } else { 0 },
+                delivered: if self.has_loss.load(Ordering::Relaxed) { arrived.passed_packets } else { 0 },
                 cut: arrived.cut_packets,
                 dropped: arrived.lost_packets,
                 ..DatagramTotals::default()
@@ -263,7 +283,8 @@ mod tests {
             let sets = vec![format!("fault=[{{ at = \"1s\", for = \"1s\", {fault} }}]")];
             let overrides = Overrides { sets, ..Overrides::default() };
             let workload =
-                Workload::load(std::path::Path::new("workloads/quorum/partition.toml"), &overrides).unwrap();
+                workload::Workload::load(std::path::Path::new("workloads/quorum/partition.toml"), &overrides)
+                    .unwrap();
             told_apart(&workload.faults[0], &workload.roster, |one, other| (one, other) == (1, 2)).is_some()
         };
         assert!(!refused(r#"partition = [["n1"], ["n2", "n3"]]"#));

@@ -1,4 +1,4 @@
-//! The order in which nodes are started.
+//! Starts the nodes of `run`, `try`, `lab` and `crash`, and watches them until they are up.
 //!
 //! Nodes start one at a time, each once the previous one listens: many programs register only once, at startup, with
 //! the peers that are up. The workload's declared leader starts first, and a group not before those that it comes `after`
@@ -14,6 +14,8 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use super::context::RunContext;
+use super::events::{Ended, Events};
+use super::system::System;
 use super::time_limit::CpuAwareTimeout;
 use cluster::NodeState;
 
@@ -21,8 +23,11 @@ use cluster::NodeState;
 const RETRY_INTERVAL: Duration = Duration::from_millis(500);
 
 /// Starts nodes, and remembers which others were listening at that time.
-pub struct StartOrder<'a> {
+pub struct Supervisor<'a> {
     shared: &'a Arc<RunContext>,
+    events: &'a Events,
+    /// The nodes that have exited and may be started again, in that order.
+    pub exited: Vec<Ended>,
     /// The indexes of the nodes that have never been started.
     due: VecDeque<usize>,
     /// The node started last, and how long the next one waits for it.
@@ -34,12 +39,27 @@ pub struct StartOrder<'a> {
     pub goes_by_ports: bool,
 }
 
+/// A start that the supervisor has made.
+pub struct Started {
+    pub place: usize,
+    pub pid: u32,
+    /// The exit before it, and why the node got another chance.
+    pub after: Option<(Ended, String)>,
+}
+
+/// Why the nodes will not come up.
+pub enum Failed {
+    /// The first exit, which has probably caused the others.
+    Exit(Ended),
+    Harness(String),
+}
+
 /// The last start of a node.
 struct Start<'a> {
     at: Instant,
     /// The nodes that were listening.
     listening: BTreeSet<String>,
-    /// [`StartOrder::sent`] at that time.
+    /// [`Supervisor::sent`] at that time.
     sent: u64,
     /// Timeout for its peers to be ready, from its first start.
     patience: CpuAwareTimeout<'a>,
@@ -47,7 +67,7 @@ struct Start<'a> {
 
 /// Whether to restart a node that exited during its start.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum RestartPolicy {
+enum RestartPolicy {
     /// Yes, for this reason.
     Now(String),
     /// Not yet.
@@ -56,14 +76,16 @@ pub enum RestartPolicy {
     Never,
 }
 
-impl<'a> StartOrder<'a> {
+impl<'a> Supervisor<'a> {
     /// Nothing is started yet.
-    pub fn new(shared: &'a Arc<RunContext>) -> Self {
+    pub fn new(System { shared, events, .. }: &'a System) -> Self {
         let mut due: Vec<usize> =
             (0..shared.plan.ids.len()).filter(|place| !shared.plan.nodes[*place].is_spare).collect();
         due.sort_by_key(|place| shared.plan.leader != Some(*place));
         Self {
             shared,
+            events,
+            exited: Vec::new(),
             due: due.into(),
             starting: None,
             hurries: false,
@@ -72,9 +94,40 @@ impl<'a> StartOrder<'a> {
         }
     }
 
+    /// Notes the exits so far, for the first of which it waits up to `timeout`.
+    pub fn watch(&mut self, mut timeout: Duration) -> Result<(), Failed> {
+        while let Some(end) = self.events.next_end(timeout).map_err(|why| Failed::Harness(why.to_owned()))? {
+            self.exited.push(end);
+            timeout = Duration::ZERO;
+        }
+        Ok(())
+    }
+
+    /// Starts the next node if it is due, and those again that may have been waiting for another.
+    pub fn advance(&mut self) -> Result<Vec<Started>, Failed> {
+        let (plan, mut started, mut is_hopeless) = (&self.shared.plan, Vec::new(), false);
+        if let Some(place) = self.next_due() {
+            started.push(Started { place, pid: self.start(&plan.ids[place])?, after: None });
+        }
+        self.watch(Duration::ZERO)?;
+        for end in std::mem::take(&mut self.exited) {
+            match (self.again(&end.node, &end.exit.log), plan.place_of(&end.node)) {
+                (RestartPolicy::Now(why), Some(place)) => {
+                    self.shared.note_exit(&end.node, &end.exit, true);
+                    started.push(Started { place, pid: self.start(&end.node)?, after: Some((end, why)) });
+                }
+                (again, _) => {
+                    is_hopeless |= again != RestartPolicy::Later;
+                    self.exited.push(end);
+                }
+            }
+        }
+        if is_hopeless { Err(Failed::Exit(self.exited.remove(0))) } else { Ok(started) }
+    }
+
     /// The index of the next node to start for the first time; `None` while the previous one does not listen yet, and
     /// once all were started.
-    pub fn next_due(&mut self) -> Option<usize> {
+    fn next_due(&mut self) -> Option<usize> {
         if let Some((node, time_limit)) = &self.starting {
             // It may need the others, or listen on other ports than the workload says.
             self.hurries |= time_limit.is_over();
@@ -106,7 +159,7 @@ impl<'a> StartOrder<'a> {
     }
 
     /// Starts `node` and returns its pid.
-    pub fn start(&mut self, node: &str) -> Result<u32, String> {
+    pub fn start(&mut self, node: &str) -> Result<u32, Failed> {
         let ids = &self.shared.plan.ids;
         let first = || CpuAwareTimeout::new(self.shared.ready_within, self.shared, ids);
         let start = Start {
@@ -116,7 +169,7 @@ impl<'a> StartOrder<'a> {
             patience: self.starts.remove(node).map_or_else(first, |start| start.patience),
         };
         self.starts.insert(node.to_owned(), start);
-        self.shared.start(node)
+        self.shared.start(node).map_err(Failed::Harness)
     }
 
     /// How much `node` has sent the others: connections, and bytes of datagrams. It only grows.
@@ -127,7 +180,7 @@ impl<'a> StartOrder<'a> {
     }
 
     /// Whether to restart `node`, which has exited and printed `log` last.
-    pub fn again(&self, node: &str, log: &[String]) -> RestartPolicy {
+    fn again(&self, node: &str, log: &[String]) -> RestartPolicy {
         let nodes = &self.shared.plan.ids;
         // A node behind the router has had no message that could depend on another.
         let start = self.starts.get(node).filter(|_| self.shared.routing.is_none());

@@ -8,33 +8,32 @@ use std::time::{Duration, Instant};
 
 use nix::sys::signal::{Signal, killpg};
 
-use super::life::{self, ClusterState, Stage};
-use super::process::{self, Pid};
-use super::wire::{Inbox, Report, Request};
-use super::{EXIT_LOG_LINES, ExitStatus, NodeEvent};
+use super::warded::{Warded, send};
+use crate::life::{DRAIN_LIMIT, Stage, report_exit};
+use crate::process::{self, Pid};
+use crate::wire::{Inbox, Report, Request};
+use crate::{ExitStatus, NodeEvent};
 
 /// Time limit for killing the processes that a node left behind.
 const CLEAR_LIMIT: Duration = Duration::from_secs(1);
-/// Time limit for completing the log of an ended node.
-const DRAIN_LIMIT: Duration = Duration::from_millis(500);
 /// Time limit for the warden to end after its socket has closed, and for the sweep afterwards.
 const LOSS_LIMIT: Duration = Duration::from_secs(2);
 
 /// Processes the warden's reports until it disconnects.
-pub(crate) fn watch(shared: &Arc<ClusterState>, stream: &UnixStream, mut inbox: Inbox) {
+pub(crate) fn watch(shared: &Arc<Warded>, stream: &UnixStream, mut inbox: Inbox) {
     while let Ok(Some(report)) = inbox.receive(stream) {
         handle_report(shared, report);
     }
-    if !shared.closing.load(Ordering::Acquire) {
+    if !shared.state.closing.load(Ordering::Acquire) {
         warden_lost(shared);
     }
 }
 
-fn handle_report(shared: &Arc<ClusterState>, report: Report) {
+fn handle_report(shared: &Arc<Warded>, report: Report) {
     match report {
         Report::Ready => {}
         Report::Started { node, pid, guard } => {
-            if let Some(node) = shared.nodes.get(&node) {
+            if let Some(node) = shared.state.nodes.get(&node) {
                 node.update(|life| {
                     life.stage = Stage::Running;
                     life.pid = pid;
@@ -44,20 +43,20 @@ fn handle_report(shared: &Arc<ClusterState>, report: Report) {
             }
         }
         Report::Refused { node, error } => {
-            if let Some(node) = shared.nodes.get(&node) {
+            if let Some(node) = shared.state.nodes.get(&node) {
                 node.update(|life| life.answer = Some(Err(error)));
             }
         }
         Report::BypassesLink { node, address, datagrams } => {
             // Fails only if there is no receiver any more.
-            let _ = shared.events.send(NodeEvent::BypassesLink { node, address, datagrams });
+            let _ = shared.state.events.send(NodeEvent::BypassesLink { node, address, datagrams });
         }
         // During shutdown the warden cleans up by itself.
-        Report::Exited { .. } if shared.closing.load(Ordering::Acquire) => {}
+        Report::Exited { .. } if shared.state.closing.load(Ordering::Acquire) => {}
         Report::Exited { node, pid, code, signal } => {
             let at = Instant::now();
             let status = ExitStatus { code, signal };
-            if let Some(known) = shared.nodes.get(&node) {
+            if let Some(known) = shared.state.nodes.get(&node) {
                 known.update(|life| life.stage = Stage::Ending(status));
             }
             let helper = Arc::clone(shared);
@@ -77,8 +76,8 @@ fn handle_report(shared: &Arc<ClusterState>, report: Report) {
 }
 
 /// Completes the end of a node: kills its remaining processes, completes its log, releases the pid and reports the end.
-fn finish_exit(shared: &ClusterState, id: &str, pid: Pid, status: ExitStatus, at: Instant) {
-    let Some(node) = shared.nodes.get(id) else { return };
+fn finish_exit(shared: &Warded, id: &str, pid: Pid, status: ExitStatus, at: Instant) {
+    let Some(node) = shared.state.nodes.get(id) else { return };
     let (asked, is_reaped) = node.update(|life| (life.asked, life.is_reaped));
     let left_behind = if asked { 0 } else { shared.processes(node, pid).len() };
     // The zombie keeps its group id from being reused.
@@ -90,47 +89,19 @@ fn finish_exit(shared: &ClusterState, id: &str, pid: Pid, status: ExitStatus, at
             break;
         }
         for process in left {
-            life::send(process.pid, Signal::SIGKILL);
+            send(process.pid, Signal::SIGKILL);
         }
         std::thread::sleep(Duration::from_millis(1));
     }
-    report_exit(shared, id, (pid, status, at), (asked, left_behind));
-}
-
-/// The rest of [`finish_exit`], once no process of the node is left.
-pub(crate) fn report_exit(
-    shared: &ClusterState,
-    id: &str,
-    (pid, status, at): (Pid, ExitStatus, Instant),
-    (asked, left_behind): (bool, usize),
-) {
-    let Some(node) = shared.nodes.get(id) else { return };
-    let drain = node.lock().drain.take();
-    if let Some(drain) = drain {
-        drain.wait(DRAIN_LIMIT);
-    }
-    let rest = match left_behind {
-        0 => String::new(),
-        1 => "; a process it left behind was killed".to_owned(),
-        count => format!("; {count} processes it left behind were killed"),
-    };
-    node.log.remark(&format!("ended, pid {pid}: {status}{rest}"));
-    node.log.close_off();
-    let log_tail = node.log.last_words(EXIT_LOG_LINES);
     // Fails only if the warden is gone, which the reading thread detects.
-    let _ = shared.request(&Request::Collect { pid }, &[]);
-    node.update(|life| life.stage = Stage::Ended(status));
-    if !shared.closing.load(Ordering::Acquire) {
-        let (node, pid) = (id.to_owned(), pid.cast_unsigned());
-        // Fails only if there is no receiver any more.
-        let _ = shared.events.send(NodeEvent::Exited { node, pid, status, at, asked, left_behind, log_tail });
-    }
+    let release = || drop(shared.request(&Request::Collect { pid }, &[]));
+    report_exit(&shared.state, id, (pid, status, at), (asked, left_behind), release);
 }
 
 /// Cleans up after the warden was killed. The kernel has killed its direct children; the rest is killed here.
-fn warden_lost(shared: &ClusterState) {
+fn warden_lost(shared: &Warded) {
     let at = Instant::now();
-    shared.lost.store(true, Ordering::Release);
+    shared.state.lost.store(true, Ordering::Release);
     let mut killed = false;
     // The warden may still be running after its socket has closed, killing processes itself.
     let status = loop {
@@ -138,14 +109,14 @@ fn warden_lost(shared: &ClusterState) {
             Ok(Some((code, signal))) => break ExitStatus { code, signal },
             Err(_) => break ExitStatus::default(),
             Ok(None) if at.elapsed() > LOSS_LIMIT && !killed => {
-                life::send(shared.warden, Signal::SIGKILL);
+                send(shared.warden, Signal::SIGKILL);
                 killed = true;
             }
             Ok(None) => std::thread::sleep(Duration::from_millis(1)),
         }
     };
     let survivors = shared.sweep(Instant::now() + LOSS_LIMIT);
-    for node in shared.nodes.values() {
+    for node in shared.state.nodes.values() {
         let drain = node.lock().drain.take();
         if let Some(drain) = drain {
             drain.wait(DRAIN_LIMIT);
@@ -163,5 +134,5 @@ fn warden_lost(shared: &ClusterState) {
         }
     }
     let survivors = survivors.into_iter().map(Pid::cast_unsigned).collect();
-    let _ = shared.events.send(NodeEvent::WardenLost { at, status, survivors });
+    let _ = shared.state.events.send(NodeEvent::WardenLost { at, status, survivors });
 }

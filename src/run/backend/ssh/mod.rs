@@ -7,50 +7,57 @@ mod backoff;
 mod filters;
 mod survey;
 
+use std::collections::BTreeMap;
+use std::io;
 use std::net::{Ipv4Addr, SocketAddr};
 use std::path::{Path, PathBuf};
-use std::sync::Arc;
-use std::time::{Duration, Instant};
+use std::sync::mpsc::Sender;
+use std::sync::{Arc, OnceLock};
+use std::time::Duration;
 
 use parking_lot::Mutex;
 
-pub use self::filters::Filters;
+use self::filters::Filters;
 use self::survey::{Place, addresses, at_once};
-use super::assertions::files::FILE_VARIABLE;
-use super::folder::Folder;
-use super::options::Options;
-use super::outcome::Outcome;
-use super::plan::NodePlan;
+use super::interface::Backend;
+use crate::run::assertions::files::FILE_VARIABLE;
+use crate::run::folder::Folder;
+use crate::run::options::Options;
+use crate::run::outcome::Outcome;
+use crate::run::plan::{NodePlan, ProcessPlan, Site};
+use crate::run::wipe::InitialFiles;
+use clients::client::NodeRoute;
 use cluster::remote::protocol::{Call, Listener, Peer, Rules};
 use cluster::remote::{ADDRESS_VARIABLE, Session};
+use cluster::{Cluster, ClusterError, Launch, NodeEvent, NodeSpec, Tracing};
+use histories::history::nemesis::LinkTotals;
 use histories::history::recorder::Recorder;
+use network::LinkPolicy;
 use workload::Workload;
-use workload::fault::CLIENTS;
+use workload::fault::{CLIENTS, ScheduledFault, Traced};
 
 /// Checks allow half a second between the record of a fault and its effect. This leaves some of it for the harness.
 const PROMPT: Duration = Duration::from_millis(400);
 /// A host that is silent for this long may have been cut off by something else than a fault.
 const SILENT: Duration = Duration::from_secs(2);
 
-pub(super) const ONLY_RUNS: &str =
-    "this command needs its nodes on this machine; `--hosts` is for `run`, `hunt` and `shrink`";
 const UNSEEN: &str = "the nodes ran on hosts: their messages to each other were not seen, so causes name none, and only their logs \
                       were brought back";
 
 /// The hosts of a run. Dropping it cleans them up.
-pub struct Remote {
+pub(super) struct Ssh {
     folder: Folder,
     /// Of each node, in the workload's order.
     places: Vec<Place>,
-    /// `None`: no fault is on links.
-    filters: Option<Filters>,
+    recorder: Arc<Recorder>,
+    /// Installed for the first fault on links, as that needs rights on the hosts.
+    filters: OnceLock<Filters>,
     /// Why the times of the history may be too inexact for a violation.
     doubt: Mutex<Option<String>>,
 }
 
-impl Remote {
-    /// Logs in to all hosts, and makes sure that the nodes will reach each other and that all faults can be carried out. `None`: the
-    /// workload has no hosts.
+impl Ssh {
+    /// Logs in to all hosts, and makes sure that the nodes will reach each other and that all faults can be carried out.
     ///
     /// # Errors
     /// What is in the way, with the remedy.
@@ -59,10 +66,7 @@ impl Remote {
         options: &Options,
         folder: &Folder,
         recorder: &Arc<Recorder>,
-    ) -> Result<Option<Self>, String> {
-        if !workload.has_hosts() {
-            return Ok(None);
-        }
+    ) -> Result<Self, String> {
         std::fs::create_dir_all(folder.nodes()).map_err(|error| error.to_string())?;
         let (interrupt, epoch) = (&options.interrupt, recorder.clock());
         let numbered: Vec<_> = workload.roster.iter().enumerate().collect();
@@ -74,45 +78,138 @@ impl Remote {
             opened.map(Arc::new).map_err(|why| format!("the host {destination} of {node} {why}"))
         })?;
         let places = survey::survey(workload, sessions)?;
-        let filters = Filters::install(workload, &places, recorder)?;
-        Ok(Some(Self { folder: folder.clone(), places, filters, doubt: Mutex::default() }))
-    }
-
-    /// The first port of each node.
-    pub(super) fn ports(&self) -> Vec<u16> {
-        self.places.iter().map(|place| place.ports[0]).collect()
-    }
-
-    /// Each node with the address on which it is to listen.
-    pub(super) fn own_addresses(&self) -> Vec<(String, Ipv4Addr)> {
-        self.places.iter().map(|place| (place.node.clone(), place.listens_at)).collect()
-    }
-
-    pub(super) fn directories(&self) -> Vec<PathBuf> {
-        self.places.iter().map(|place| place.session.directory()).collect()
-    }
-
-    /// Where `from`, a node or the clients, finds this port of `to`.
-    pub(super) fn address(&self, from: &str, to: &str, port: u16) -> Result<SocketAddr, String> {
-        let place = self.place(to).ok_or_else(|| format!("there is no node {to}"))?;
-        let for_clients = place.clients.filter(|_| from == CLIENTS).map(|(address, _)| address);
-        Ok((for_clients.unwrap_or(place.address), port).into())
+        let first_free = workload.faults.iter().map(|fault| fault.id + 1).max().unwrap_or_default();
+        let filters = Filters::install(&workload.faults, &places, (recorder, first_free), false)?;
+        let (filters, recorder) = (filters.map(OnceLock::from).unwrap_or_default(), Arc::clone(recorder));
+        Ok(Self { folder: folder.clone(), places, recorder, filters, doubt: Mutex::default() })
     }
 
     fn place(&self, node: &str) -> Option<&Place> {
         self.places.iter().find(|place| place.node == node)
     }
 
-    pub(super) fn session(&self, node: &str) -> Option<&Arc<Session>> {
-        self.place(node).map(|place| &place.session)
+    fn session(&self, node: &str) -> Result<&Arc<Session>, String> {
+        self.place(node).map(|place| &place.session).ok_or_else(|| format!("there is no node {node}"))
     }
 
-    pub(super) fn filters(&self) -> Option<&Filters> {
-        self.filters.as_ref()
+    /// Where `from`, a node or the clients, finds `to`.
+    fn host(&self, from: &str, to: &str) -> Ipv4Addr {
+        let seen = |place: &Place| place.clients.filter(|_| from == CLIENTS).map_or(place.address, |it| it.0);
+        self.place(to).map_or(Ipv4Addr::UNSPECIFIED, seen)
     }
 
-    /// Copies the directories of `nodes`, which must be filled, to their hosts.
-    pub(super) fn furnish(&self, nodes: &[NodePlan]) -> Result<(), String> {
+    /// The sockets at the ports of the node.
+    fn listeners(place: &Place) -> Vec<Listener> {
+        let mut all: Vec<Listener> =
+            place.session.ask(Call::Listeners(place.node.clone())).wait().unwrap_or_default();
+        all.retain(|listener| place.ports.contains(&listener.address.port()));
+        all
+    }
+}
+
+impl Backend for Ssh {
+    fn sites(&self) -> Vec<Site> {
+        let site = |place: &Place| Site {
+            directory: Some(place.session.directory()),
+            machine: Some(place.session.destination().to_owned()),
+            ..Site::new(place.listens_at, place.ports[0])
+        };
+        self.places.iter().map(site).collect()
+    }
+
+    fn address(&self, from: &str, to: &str, port: u16) -> Result<(String, u16), String> {
+        Ok((self.host(from, to).to_string(), port))
+    }
+
+    fn route(&self, node: &str, port: u16) -> NodeRoute {
+        SocketAddr::from((self.host(CLIENTS, node), port)).into()
+    }
+
+    fn launch(
+        &self,
+        launch: Launch,
+        specs: Vec<NodeSpec>,
+        nodes: &[NodePlan],
+        events: Sender<NodeEvent>,
+    ) -> Result<Cluster, ClusterError> {
+        let host = |spec: &NodeSpec| {
+            let (_, place) = nodes.iter().zip(&self.places).find(|(node, _)| node.process.cwd == spec.cwd)?;
+            Some((spec.id.clone(), Arc::clone(&place.session)))
+        };
+        Cluster::launch_on(specs.iter().filter_map(host).collect(), launch.epoch, specs, events)
+    }
+
+    fn write(&self, node: &ProcessPlan, files: &BTreeMap<String, String>) -> Result<(), String> {
+        self.session(&node.id)?.write(files, false)
+    }
+
+    fn renew(&self, node: &str, _: &InitialFiles) -> io::Result<(u64, u64)> {
+        self.session(node).and_then(|host| host.renew()).map_err(io::Error::other)
+    }
+
+    fn keeps_old_files(&self) -> bool {
+        true
+    }
+
+    fn trace(
+        &self,
+        node: &NodePlan,
+        spec: &mut NodeSpec,
+        traced: Traced,
+    ) -> Result<Arc<dyn Tracing>, String> {
+        let host = Arc::clone(self.session(&spec.id)?);
+        let asked = host.ask::<()>(Call::Trace(spec.id.clone(), traced, node.file_system));
+        asked.wait().map_err(|why| format!("on {}, {why}", host.destination()))?;
+        Ok(host)
+    }
+
+    fn admit(&self, fault: &ScheduledFault) -> Result<(), String> {
+        /// A lab numbers its faults from 0, and has far fewer.
+        const FIRST_FREE: u64 = 1 << 32;
+        if let Some(filters) = self.filters.get() {
+            return filters.admit(fault);
+        }
+        let install = |delays| {
+            Filters::install(std::slice::from_ref(fault), &self.places, (&self.recorder, FIRST_FREE), delays)
+        };
+        // Queues cannot be added later, but not every kernel has them.
+        if let Some(filters) = install(true).or_else(|_| install(false))? {
+            self.filters.get_or_init(|| filters);
+        }
+        Ok(())
+    }
+
+    fn set_link(&self, from: &str, to: &str, policy: LinkPolicy) -> Result<(), String> {
+        match self.filters.get() {
+            Some(filters) => filters.set(from, to, policy),
+            // The history would name a fault that did not happen.
+            None => {
+                self.session(to)?.give_up("it has no rules for links; this is a bug of the harness".into())
+            }
+        }
+        Ok(())
+    }
+
+    fn apply_links(&self) {
+        self.filters.get().into_iter().for_each(Filters::apply);
+    }
+
+    fn link_totals(&self, from: &str, to: &str) -> LinkTotals {
+        self.filters.get().map(|filters| filters.totals(from, to)).unwrap_or_default()
+    }
+
+    fn is_backing_off(&self) -> bool {
+        self.filters.get().is_some_and(Filters::is_backing_off)
+    }
+
+    fn note_delay(&self, took: Duration) {
+        if took > PROMPT {
+            let why = format!("the hosts took {:.1} s to begin or lift a fault", took.as_secs_f64());
+            self.doubt.lock().get_or_insert(why);
+        }
+    }
+
+    fn furnish(&self, nodes: &[NodePlan]) -> Result<Vec<String>, String> {
         let all: Vec<_> = self.places.iter().zip(nodes).collect();
         let done = at_once(&all, |(place, NodePlan { process, copy, .. })| {
             let beside = process.confinement.source.parent().map(Path::to_owned);
@@ -125,22 +222,19 @@ impl Remote {
             );
             let copied = copied
                 .and_then(|()| place.session.write(&process.files, true))
-                .and_then(|()| place.session.renew());
+                .and_then(|()| place.session.renew())
+                .and_then(|_| {
+                    let others = self.places.iter().filter(|other| other.node != place.node);
+                    let folders = others.map(|other| other.session.host().folder.clone()).collect();
+                    place.session.ask::<Option<String>>(Call::Separate(folders)).wait()
+                });
             copied.map_err(|why| format!("{} did not take the node's files: {why}", place.host()))
         });
-        done.map(drop)
+        let note = |what| format!("nodes on one host shared {what}: private files are not supported there");
+        Ok(histories::sorted(done?.into_iter().flatten().map(note)))
     }
 
-    /// The sockets at the ports of the node.
-    fn listeners(place: &Place) -> Vec<Listener> {
-        let mut all: Vec<Listener> =
-            place.session.ask(Call::Listeners(place.node.clone())).wait().unwrap_or_default();
-        all.retain(|listener| place.ports.contains(&listener.address.port()));
-        all
-    }
-
-    /// Whether `node` accepts connections at its first port or, with `any_port`, has opened any.
-    pub(super) fn is_listening(&self, node: &str, any_port: bool) -> bool {
+    fn is_listening(&self, node: &str, any_port: bool) -> bool {
         self.place(node).is_some_and(|place| {
             let counts = |listener: &Listener| {
                 any_port || !listener.is_udp && listener.address.port() == place.ports[0]
@@ -149,8 +243,7 @@ impl Remote {
         })
     }
 
-    /// Why a node that runs cannot be reached, through no fault of its logic.
-    pub(super) fn obstacle(&self) -> Option<String> {
+    fn obstacle(&self) -> Option<String> {
         let obstacle = |place: &Place| {
             let (listeners, node) = (Self::listeners(place), &place.node);
             listeners.iter().find_map(|listener| {
@@ -176,8 +269,7 @@ impl Remote {
         self.places.iter().find_map(obstacle)
     }
 
-    /// A number that grows while nodes exchange anything, from the first call on.
-    pub(super) fn talk(&self) -> u64 {
+    fn talk(&self) -> u64 {
         let ports = |at: usize| self.places[at].ports.iter().copied().collect();
         let ask = |(at, place): (usize, &Place)| {
             let peer =
@@ -189,33 +281,20 @@ impl Remote {
         asked.into_iter().filter_map(|answer| answer.wait().ok()).sum()
     }
 
-    /// Notes that the load begins: how long copying has kept the hosts silent does not matter.
-    pub(super) fn begin(&self) {
-        self.places.iter().for_each(|place| _ = place.session.take_longest_silence());
-    }
-
-    /// Does what the history says has just happened, and notes if that took too long.
-    pub(super) fn promptly<T>(&self, work: impl FnOnce() -> T) -> T {
-        let (began, done) = (Instant::now(), work());
-        let took = began.elapsed();
-        if took > PROMPT {
-            let why = format!("the hosts took {:.1} s to begin or lift a fault", took.as_secs_f64());
-            self.doubt.lock().get_or_insert(why);
-        }
-        done
-    }
-
-    /// Which host is lost and why, if any is.
-    pub(super) fn lost(&self) -> Option<String> {
+    fn lost(&self) -> Option<String> {
         let lost = |place: &Place| {
             Some(format!("{} was lost, so nothing is judged: {}", place.host(), place.session.lost()?))
         };
         self.places.iter().find_map(lost)
     }
 
-    /// Cleans up the hosts, and tells `outcome` and the history how far the run can be trusted.
-    pub(super) fn end(&self, recorder: &Recorder, outcome: &mut Outcome) {
-        self.filters.iter().for_each(Filters::end);
+    /// How long copying has kept the hosts silent does not matter.
+    fn begin(&self) {
+        self.places.iter().for_each(|place| _ = place.session.take_longest_silence());
+    }
+
+    fn end(&self, recorder: &Recorder, outcome: &mut Outcome) {
+        self.filters.get().into_iter().for_each(Filters::end);
         // A host that fell silent a moment ago is not known as lost yet.
         let asked: Vec<_> = self.places.iter().map(|place| place.session.ask::<()>(Call::Close)).collect();
         asked.into_iter().for_each(|answer| drop(answer.wait()));

@@ -10,58 +10,64 @@ use std::process::{Child, Command, Stdio};
 
 use nix::sys::signal::{Signal, killpg};
 use nix::unistd::Pid;
+use parking_lot::Mutex;
 
-use super::commands::OUTPUT_LINES;
-use super::plan::ProcessPlan;
+use crate::run::commands::{Commands, OUTPUT_LINES, Purpose};
+use cluster::NodeSpec;
 use workload::fault::world::CommandEnd;
 
 /// How much of the end of a command's output is read for its last lines, bytes.
 const TAIL_BYTES: u64 = 4096;
 
-/// The command under way at each node.
-#[derive(Default)]
-pub(super) struct DirectCommands(BTreeMap<String, Started>);
+pub(super) struct DirectCommands {
+    pub specs: Vec<NodeSpec>,
+    /// The command under way at each node.
+    pub started: Mutex<BTreeMap<String, Started>>,
+}
 
-struct Started {
+pub(super) struct Started {
     child: Child,
     log: PathBuf,
     /// Where its output begins in the log.
     offset: u64,
 }
 
-impl DirectCommands {
-    /// Starts `argv` in the working directory of `node`.
-    pub fn begin(
-        &mut self,
-        node: &ProcessPlan,
-        argv: &[String],
-        env: &BTreeMap<String, String>,
+impl Commands for DirectCommands {
+    fn begin(
+        &self,
+        node: &str,
+        purpose: Purpose,
+        argv: Vec<String>,
+        env: BTreeMap<String, String>,
     ) -> Result<(), String> {
         let (program, arguments) = argv.split_first().ok_or("the command is empty")?;
-        let log = node.dir.with_file_name(format!("{}+commands.log", node.id));
+        let spec =
+            self.specs.iter().find(|spec| spec.id == purpose.name(node)).ok_or("there is no such node")?;
+        let log = &spec.log_path;
         let start = || {
-            let output = File::options().create(true).append(true).open(&log)?;
+            let output = File::options().create(true).append(true).open(log)?;
             let offset = output.metadata()?.len();
             let mut command = Command::new(program);
-            command.args(arguments).envs(env).current_dir(&node.cwd);
+            command.args(arguments).envs(&spec.env).envs(env).current_dir(&spec.cwd);
             // In a group of its own, Ctrl-C does not end it halfway.
             command.process_group(0).stdin(Stdio::null()).stdout(output.try_clone()?).stderr(output);
             io::Result::Ok(Started { child: command.spawn()?, log: log.clone(), offset })
         };
-        self.0.insert(node.id.clone(), start().map_err(|error| format!("`{program}`: {error}"))?);
+        self.started
+            .lock()
+            .insert(node.to_owned(), start().map_err(|error| format!("`{program}`: {error}"))?);
         Ok(())
     }
 
-    /// `None`: it has not ended yet.
-    pub fn outcome(&mut self, node: &str) -> Option<CommandEnd> {
-        let status = self.0.get_mut(node)?.child.try_wait().transpose()?;
-        let output = self.0.remove(node)?.last_lines().unwrap_or_default();
+    fn outcome(&self, node: &str, _: Purpose) -> Option<CommandEnd> {
+        let status = self.started.lock().get_mut(node)?.child.try_wait().transpose()?;
+        let output = self.started.lock().remove(node)?.last_lines().unwrap_or_default();
         Some(CommandEnd { code: status.ok().and_then(|status| status.code()), output })
     }
 
-    pub fn abort(&self, node: &str) {
+    fn abort(&self, node: &str, _: Purpose) {
         // The id is still that of the child, which has not been waited for. It may have ended meanwhile.
-        if let Some(Started { child, .. }) = self.0.get(node) {
+        if let Some(Started { child, .. }) = self.started.lock().get(node) {
             let _ = killpg(Pid::from_raw(child.id().cast_signed()), Signal::SIGKILL);
         }
     }

@@ -1,0 +1,56 @@
+//! Where the nodes of a workload run, and what follows from that and from its shape: its [`Offer`].
+
+use crate::fault::when::When;
+use crate::fault::{Demand, ScheduledFault, kinds};
+use crate::{ClusterSpec, PlainWorkload, Workload};
+use checks::offer::{EXTERNAL, FAILOVER, HOSTS, MEMBERS, SHARDS};
+use checks::{Capability, Offer};
+use histories::history::Maintenance;
+
+/// What the backend offers, given whether `[cluster]` has a key.
+pub(crate) fn offer(has: impl Fn(&str) -> bool) -> Offer {
+    Offer::default().with(&EXTERNAL, has("at")).with(&HOSTS, has("hosts"))
+}
+
+impl ClusterSpec {
+    /// What its backend offers.
+    pub fn offer(&self) -> Offer {
+        Offer::default().with(&EXTERNAL, !self.at.is_empty()).with(&HOSTS, !self.hosts.is_empty())
+    }
+}
+
+impl PlainWorkload {
+    /// What its backend offers.
+    pub fn offer(&self) -> Offer {
+        offer(|key| self.settings.get("cluster").is_some_and(|cluster| cluster.get(key).is_some()))
+    }
+}
+
+impl Workload {
+    pub fn offer(&self) -> Offer {
+        let changes = self.has(Maintenance::Join) || self.has(Maintenance::Leave);
+        self.cluster
+            .offer()
+            .with(&FAILOVER, self.client.program.as_ref().is_some_and(|program| program.failover))
+            .with(&MEMBERS, changes || self.roster.first_members().len() < self.roster.len())
+            .with(&SHARDS, self.groups.iter().any(|group| group.is_shard))
+    }
+
+    /// Whether each node is to get a network of its own.
+    pub fn has_networks(&self) -> bool {
+        self.offer().has(Capability::Sandbox) && !self.cluster.host_network
+    }
+}
+
+impl ScheduledFault {
+    /// What its kind, its links and its moment need. `nodes`: their ids.
+    pub fn needs(&self, nodes: &[String]) -> Vec<Capability> {
+        let mut needs = kinds::find(self.f).map_or(Vec::new(), |kind| kind.needs.to_vec());
+        // One that was drawn may wait in vain.
+        let awaits_message = !self.drawn && self.pending.as_ref().is_some_and(|it| it.when == When::Carried);
+        let awaits_call = |demand: &Demand| matches!(demand, Demand::Unpowered { at_call: Some(_), .. });
+        needs.extend((awaits_message || self.cuts_clients(nodes)).then_some(Capability::Messages));
+        needs.extend(self.demands.iter().any(awaits_call).then_some(Capability::Folders));
+        needs
+    }
+}

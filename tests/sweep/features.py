@@ -6,6 +6,7 @@ from dataclasses import dataclass
 from pathlib import Path
 from random import Random
 
+from backends import on_a_host
 from over_grpc import PROTO
 from plan import Plan, ms, python
 from wire import Json
@@ -259,6 +260,13 @@ MOMENTS = [
     Feature("from-restart", 1, from_restart, unless="exits-once"),
     Feature("from-heal", 1, from_heal, unless="exits-once"),
 ]
+OF_PROCESSES = " ".join(fault.name for fault in FAULTS if fault.name != "command") + " right-down-until-heal read-only from-restart"
+BACKENDS = [
+    Feature("local", 1, lambda p: None),
+    # Several nodes on one host would each have notes of their own, and a power loss would take these.
+    Feature("host", 1, on_a_host, needs="single", unless="power-loss corrupt-last-copy wipe-monitor"),
+    Feature("external", 3, lambda p: None, unless=f"{OF_PROCESSES} fronts convergence unique-ids exits-once"),
+]
 
 
 def draw(seed: int, folder: Path) -> Plan:
@@ -290,5 +298,6 @@ def draw(seed: int, folder: Path) -> Plan:
     one_of(FLAWS)
     if plan.store["flaw"] and not plan.has(f"{BAD_VERSIONS} read-only"):
         one_of(MOMENTS)
+    one_of(BACKENDS)
     plan.workload["load.duration"] = ms(plan.duration_s())
     return plan

@@ -16,6 +16,7 @@ from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass
 from pathlib import Path
 
+from backends import SSH, running
 from expect import Store, classify
 from features import draw
 from plan import Plan, toml
@@ -40,9 +41,9 @@ class Run:
         return self.failed() or (self.store is Store.RIGHT and self.verdict != "valid")
 
 
-def execute(binary: str, folder: Path) -> int | None:
+def execute(binary: str, folder: Path, flags: list[str]) -> int | None:
     """The exit code of the harness, or None if it had to be ended."""
-    command = [binary, "run", "workload.toml", "--json", "--quiet", "--results", "results"]
+    command = [binary, "run", "workload.toml", "--json", "--quiet", "--results", "results", *flags]
     with open(folder / "results.json", "w") as out, open(folder / "stderr", "w") as err:
         child = subprocess.Popen(command, cwd=folder, stdin=subprocess.DEVNULL, stdout=out, stderr=err, start_new_session=True)
     deadline = time.monotonic() + RUN_LIMIT_S
@@ -61,7 +62,8 @@ def execute(binary: str, folder: Path) -> int | None:
 def perform(binary: str, seed: int, root: Path, keep: bool) -> Run:
     plan = draw(seed, root / str(seed))
     plan.write()
-    code = execute(binary, plan.folder)
+    with running(plan) as flags:
+        code = execute(binary, plan.folder, flags)
     try:
         results = json.loads((plan.folder / "results.json").read_text())
     except ValueError:
@@ -128,6 +130,7 @@ def main() -> int:
     if args.jobs < 1:
         parser.error("--jobs must be at least 1")
     binary = os.path.abspath(found)
+    os.environ["HARNESS_SSH"] = SSH
     for number in (signal.SIGINT, signal.SIGTERM, signal.SIGHUP):
         signal.signal(number, lambda *_: STOPPING.set())
     try:

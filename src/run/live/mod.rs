@@ -1,13 +1,15 @@
 //! Judges the history while the load runs, so that a violation is told when it happens.
 //!
-//! Of a long history only the [recent part](recent) is judged at each look, so that neither time nor memory grow with the run. A
-//! violation in that part is only a suspicion: what is told has always been proved by the whole history so far.
+//! A long history is judged [part by part](recent), so that neither time nor memory grow with the run. A
+//! violation in that part is only a suspicion: what is told has always been proved by the whole history up to there.
 
 mod recent;
 
 use std::path::PathBuf;
 use std::thread::JoinHandle;
 use std::time::{Duration, Instant};
+
+use nix::time::ClockId;
 
 use self::recent::Recent;
 use super::so_far::read_so_far;
@@ -18,8 +20,9 @@ use loads::Replica;
 
 /// The shortest pause between two looks.
 const PAUSE: Duration = Duration::from_millis(500);
-/// A pause is at least so many times as long as the look before it, which keeps judging below a tenth of the time.
+/// A pause is so many times the CPU time of the look before it, and fewer while the looks are behind the load.
 const PAUSE_FACTOR: u32 = 9;
+const HURRIED_FACTOR: u32 = 2;
 /// To read a history of more bytes takes much memory, which the nodes may need.
 const LARGE: u64 = 64 << 20;
 /// After a large history has been read so often in vain, the verdict waits for the end.
@@ -39,7 +42,7 @@ pub fn yield_to_nodes() {
 /// One look at a time, each on a thread of its own. Nobody waits for the last one.
 pub(super) enum LiveJudge {
     Due(Instant, Box<Looks>),
-    Looking(Instant, JoinHandle<(Option<Proved>, Box<Looks>)>),
+    Looking(JoinHandle<(Option<Proved>, Duration, Box<Looks>)>),
     Done,
 }
 
@@ -73,13 +76,21 @@ impl LiveJudge {
                 let length = stage.shared.recorder.written().bytes;
                 let thread = std::thread::Builder::new().name("live judge".into()).spawn(move || {
                     yield_to_nodes();
-                    (looks.look(length), looks)
+                    let end = looks.recent.as_ref().map_or(length, |recent| recent.next_end(length));
+                    let found = looks.look(end);
+                    // Beside busy nodes it mostly waits, which costs them nothing.
+                    let used = ClockId::CLOCK_THREAD_CPUTIME_ID.now().map_or(PAUSE, Duration::from);
+                    (
+                        found,
+                        if end < length { used * HURRIED_FACTOR } else { PAUSE.max(used * PAUSE_FACTOR) },
+                        looks,
+                    )
                 });
-                *self = thread.map_or(Self::Done, |thread| Self::Looking(Instant::now(), thread));
+                *self = thread.map_or(Self::Done, Self::Looking);
             }
-            Self::Looking(began, thread) if thread.is_finished() => match thread.join() {
-                Ok((None, looks)) if looks.false_alarms < MOST_FALSE_ALARMS => {
-                    *self = Self::Due(Instant::now() + PAUSE.max(began.elapsed() * PAUSE_FACTOR), looks);
+            Self::Looking(thread) if thread.is_finished() => match thread.join() {
+                Ok((None, pause, looks)) if looks.false_alarms < MOST_FALSE_ALARMS => {
+                    *self = Self::Due(Instant::now() + pause, looks);
                 }
                 // If it has broken down, the verdict in the end says why.
                 found => return found.ok()?.0,
@@ -159,5 +170,18 @@ mod tests {
             assert_eq!(whole.look(end).is_some(), end > stale);
         }
         assert!(count > 200);
+    }
+
+    #[test]
+    fn an_early_violation_is_found_although_the_load_is_far_ahead() {
+        let folder = tempfile::tempdir().unwrap();
+        let (path, text) = (folder.path().join("history.jsonl"), history(300, 40));
+        std::fs::write(&path, &text).unwrap();
+        let (mut parts, asked) = (Recent::of(5_000), [("linearizability", CheckMode::Required)]);
+        let found = [(); 2].map(|()| {
+            let part = parts.read(&path, parts.next_end(text.len() as u64)).unwrap();
+            part.and_then(|part| early::proved(asked, &Awaited::default(), part)).is_some()
+        });
+        assert_eq!(found, [false, true]);
     }
 }

@@ -10,7 +10,7 @@ use loads::RunRecord;
 
 /// A part begins so many bytes before the end of the last one, which is about 11,000 operations on registers.
 const OVERLAP: u64 = 4 << 20;
-/// A part is at most so many times as long, however much has been recorded since the last one.
+/// A part goes on for at most so many times as much, however much has been recorded since the last one.
 const LONGEST: u64 = 3;
 
 /// Where the next part begins, and what it needs from before.
@@ -35,10 +35,15 @@ impl Recent {
         Recent { overlap, begins: 0, ended: 0, of_harness: Vec::new() }
     }
 
+    /// Where the next part of a history of `length` bytes ends. None is skipped, as a violation may not come again.
+    pub fn next_end(&self, length: u64) -> u64 {
+        length.min(self.ended + LONGEST * self.overlap)
+    }
+
     /// The part that ends after `length` bytes of the history at `path`; `None`: the history is short enough to be taken whole.
     pub fn read(&mut self, path: &Path, length: u64) -> io::Result<Option<RunRecord>> {
         let ended = std::mem::replace(&mut self.ended, length);
-        let wanted = ended.saturating_sub(self.overlap).max(length.saturating_sub(LONGEST * self.overlap));
+        let wanted = ended.saturating_sub(self.overlap);
         if wanted == 0 {
             return Ok(None);
         }

@@ -150,5 +150,5 @@ fn perform(args: &HuntArgs, workload: &Workload) -> Result<u8, (u8, String)> {
     }
     print(&if args.json { json_text(&summary) } else { clean(summary.text().trim_end()) });
     // What was found before the disk was full may not have been saved.
-    Ok(if trials.full_disk().is_some() { EXIT_BROKEN } else { summary.exit_code() })
+    Ok(if trials.obstacle().is_some() { EXIT_BROKEN } else { summary.exit_code() })
 }

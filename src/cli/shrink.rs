@@ -192,13 +192,13 @@ fn perform(args: &ShrinkArgs, failure: &Failure, deadline: Instant) -> io::Resul
     let time = units::show_duration(args.time);
     board
         .say(&clean(&format!("shrinking {} for at most {time}; Ctrl-C keeps the best result", failure.kind)));
-    let saved = SavedWorkload { path: &args.out, rerun: rerun(&args.out) };
+    let saved = SavedWorkload { path: &args.out, rerun: rerun(&args.out, &trials.flags) };
     // If the file cannot be written, the last attempt tells why.
     let mut save = |better: &Shrunk| drop(file::replace(&args.out, &better.text(&args.out)));
-    let stop = || interrupt.asked() || trials.full_disk().is_some();
+    let stop = || interrupt.asked() || trials.obstacle().is_some();
     let mut shrunk = shrink(failure, &trials, deadline, &stop, &board, &mut save);
-    let check_disk = || trials.full_disk().map_or(Ok(()), |why| Err(io::Error::other(why.to_owned())));
-    check_disk()?;
+    let check_obstacle = || trials.obstacle().map_or(Ok(()), |why| Err(io::Error::other(why.to_owned())));
+    check_obstacle()?;
     if let Some(why) = &shrunk.problem {
         return Err(io::Error::other(format!("every run was broken: {why}")));
     }
@@ -209,9 +209,13 @@ fn perform(args: &ShrinkArgs, failure: &Failure, deadline: Instant) -> io::Resul
         eprintln!("warning: no run of the small workload was kept: {error}");
         None
     });
-    print(&if args.json { json_text(&shrunk.summary) } else { render(args, &shrunk, kept.as_deref()) });
+    print(&if args.json {
+        json_text(&shrunk.summary)
+    } else {
+        render(args, &shrunk, kept.as_deref(), &saved.rerun)
+    });
     written.map_err(|error| io::Error::other(format!("{}: {error}", args.out.display())))?;
-    check_disk()?;
+    check_obstacle()?;
     Ok(match shrunk.summary.returned() {
         _ if interrupt.asked() => EXIT_INTERRUPTED,
         true => EXIT_VALID,
@@ -220,11 +224,11 @@ fn perform(args: &ShrinkArgs, failure: &Failure, deadline: Instant) -> io::Resul
 }
 
 /// The command that runs the workload in `file`.
-pub(super) fn rerun(file: &Path) -> String {
-    command(vec!["run".to_owned(), file.display().to_string()])
+pub(super) fn rerun(file: &Path, flags: &[String]) -> String {
+    command([&["run".to_owned(), file.display().to_string()], flags].concat())
 }
 
-fn render(args: &ShrinkArgs, shrunk: &Shrunk, kept: Option<&Path>) -> String {
+fn render(args: &ShrinkArgs, shrunk: &Shrunk, kept: Option<&Path>, rerun: &str) -> String {
     let (style, summary) = (Style::stdout(), &shrunk.summary);
     let mut lines = vec![style.paint(Paint::Strong, &style.wrap(&summary.violation, 2))];
     lines.extend(summary.remarks().iter().map(|remark| style.wrap(remark, 2)));
@@ -238,7 +242,7 @@ fn render(args: &ShrinkArgs, shrunk: &Shrunk, kept: Option<&Path>) -> String {
         lines.extend(summary.repetition().map(|repetition| style.wrap(&format!("- {repetition}"), 2)));
         let page = kept.map(|folder| folder.join("report.html"));
         lines.extend(page.map(|page| style.text(&format!("One of its runs: {}", page.display()))));
-        lines.push(style.text(&format!("Run the small workload:\n  {}", rerun(&args.out))));
+        lines.push(style.text(&format!("Run the small workload:\n  {rerun}")));
     } else {
         let advice = "The failed run still proves its violation. A rare one needs more time to return";
         lines.push(style.wrap(&format!("{advice}; {} has the whole schedule.", args.out.display()), 2));

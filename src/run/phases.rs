@@ -294,6 +294,10 @@ impl<'a> Running<'a> {
                 outcome.fail(format!("{} did not take effect: {}", ineffective.label, ineffective.why));
             }
         }
+        if shared.situations.changes().is_stuck && !shared.plan.offer.has(checks::Capability::OwnCluster) {
+            let what = "a fault may still be in force in the cluster, as its `undo` has failed".to_owned();
+            outcome.failures.push(Failure { what, fault_stays: true, ..Failure::default() });
+        }
         outcome.exceeded = limits.map(LimitWatch::end).unwrap_or_default();
         for (node, what) in shared.recorder.oversized.by_node() {
             let what = format!("the run was ended because node {node} filled its history: {what}");

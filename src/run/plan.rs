@@ -190,9 +190,15 @@ impl ClusterPlan {
         self.nodes.iter().filter(|node| !node.is_spare).map(|node| node.process.id.clone()).collect()
     }
 
-    /// Why `node` may not start, if the harness can be the reason: a node in an image cannot change its user.
+    /// Why `node` may not start, if the harness can be the reason.
     pub fn hint(&self, node: &str) -> Option<&'static str> {
-        let container = self.nodes[self.place_of(node)?].process.container.as_ref()?;
+        let place = self.place_of(node)?;
+        let (process, machine) = (&self.nodes[place].process, &self.sites[place].machine);
+        let beside = self.sites.iter().filter(|site| machine.is_some() && site.machine == *machine);
+        if beside.count() > 1 && process.confinement.shared.is_empty() {
+            return Some("nodes on one host have private files, unless there is `cluster.shared`");
+        }
+        let container = process.container.as_ref()?;
         (container.user.uid == 0 && !container.entrypoint.is_empty()).then_some(
             "a node in an image keeps one user, here root: if its entry point changes to another, start it as that one with \
              --set cluster.user=NAME",

@@ -30,7 +30,7 @@ pub struct Trials {
     pub flags: Vec<String>,
     jobs: Option<usize>,
     host: HostWatch,
-    full_disk: OnceLock<String>,
+    obstacle: OnceLock<String>,
     /// The folder that has `scratch`.
     results: PathBuf,
     scratch: TempDir,
@@ -81,8 +81,8 @@ impl Trials {
         sweeper.args(["-c", SWEEP, "sh"]).arg(scratch.path()).process_group(0);
         let sweeper = sweeper.stdin(Stdio::piped()).stdout(Stdio::null()).stderr(Stdio::null()).spawn()?;
         let host = HostWatch::start(scratch.path());
-        let (full_disk, results) = (OnceLock::new(), results.to_owned());
-        Ok(Trials { flags: Vec::new(), jobs, host, full_disk, results, scratch, _sweeper: Sweeper(sweeper) })
+        let (obstacle, results) = (OnceLock::new(), results.to_owned());
+        Ok(Trials { flags: Vec::new(), jobs, host, obstacle, results, scratch, _sweeper: Sweeper(sweeper) })
     }
 
     /// A folder that is removed in the end, also if this process is killed.
@@ -90,9 +90,9 @@ impl Trials {
         self.scratch.path()
     }
 
-    /// The sentence that says so, if the disk has been full. No further trial is of use then.
-    pub fn full_disk(&self) -> Option<&str> {
-        self.full_disk.get().map(String::as_str)
+    /// Why no further trial is of use: the disk has been full, or a fault has stayed in the cluster.
+    pub fn obstacle(&self) -> Option<&str> {
+        self.obstacle.get().map(String::as_str)
     }
 
     /// Passes on the result of a write among the results, and remembers if it shows a full disk.
@@ -100,7 +100,7 @@ impl Trials {
         if let Err(error) = &result
             && disk::is_full(error)
         {
-            self.full_disk.get_or_init(|| disk::sentence(self.results.display(), error));
+            self.obstacle.get_or_init(|| disk::sentence(self.results.display(), error));
         }
         result
     }
@@ -171,10 +171,15 @@ impl Trials {
         // outlives it.
         let limit = workload.offer().has(Capability::OwnCluster).then_some(Duration::MAX);
         let ended = process::run(&mut command, limit, stop)?;
+        let results = serde_json::from_slice::<Results>(&fs::read(printed)?);
+        if let Some(stuck) = results.iter().flat_map(|it| &it.failures).find(|it| it.fault_stays) {
+            let faults = histories::sorted(results.iter().flat_map(|it| &it.faults).map(|it| &*it.label));
+            self.obstacle.get_or_init(|| format!("{}; the last run had: {}", stuck.what, faults.join("; ")));
+        }
         if ended.end == RunEnd::Interrupted {
             return Err(io::Error::other("it was stopped"));
         }
-        serde_json::from_slice(&fs::read(printed)?).map_err(|_| {
+        results.map_err(|_| {
             let said = fs::read_to_string(said).unwrap_or_default();
             let why = said.lines().next().unwrap_or_default();
             io::Error::other(format!("it ended without results ({}): {why}", ended.status))

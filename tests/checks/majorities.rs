@@ -60,6 +60,25 @@ fn a_leader_is_owed_by_a_majority_of_the_members() {
         let build = build.elect_within(500).isolate("C", from, from + 3_800);
         build.statuses([("follower", 1); 3], [from + 50, from + 2_900]).judge("leader").verdict
     };
-    assert_eq!(leaderless(growing(), 1_000), Invalid, "A and B are two of three");
-    assert_eq!(leaderless(growing().exit("D", 5_500, true), 6_000), Unknown, "and then two of four");
+    assert_eq!(leaderless(growing(), 1_000), Unknown, "A and B may count the spare");
+    let shrunk = growing().change("leave", "D", 5_500, AGREED).exit("D", 5_600, true);
+    assert_eq!(leaderless(shrunk, 6_000), Invalid, "they are two of three");
+    assert_eq!(leaderless(growing().exit("D", 5_500, true), 6_000), Unknown, "they are two of four");
+}
+
+#[test]
+fn a_node_outside_the_members_casts_doubt_on_a_missing_leader_but_does_not_hide_it() {
+    let led = || {
+        quorum("disk", 2, 2)
+            .elect_within(500)
+            .statuses([("leader", 1), ("follower", 1), ("follower", 1)], [20, 1_000])
+    };
+    for (build, doubt) in [
+        (led().change("leave", "C", 1_000, AGREED), "unless C, which ran outside"),
+        (led().start("d", 0).exit("d", 1_000, true), "unless the nodes need d"),
+    ] {
+        let result = build.statuses([("follower", 1); 3], [1_050, 4_000]).judge("leader");
+        assert_eq!(result.verdict, Unknown);
+        assert!(result.reason.as_ref().unwrap().contains(doubt), "{result:?}");
+    }
 }

@@ -95,4 +95,17 @@ fn runs_keep_apart_from_what_is_there_and_lift_their_faults() {
     running.signal(Signal::SIGINT);
     running.wait().expect_code(130);
     shows_old(&["GET", "/get?key=k1"]);
+
+    // The next run of a hunt would meet the fault that stays, and blame the nodes.
+    let stuck = "--set=commands.cut={ command = 'true', undo = 'false', within = '1s' }";
+    let hunt = lab
+        .command()
+        .arg("hunt")
+        .arg(lab.file())
+        .args([&at, "--unset=fault", stuck, "--out"])
+        .arg(dir.join("hunt"))
+        .output()
+        .unwrap();
+    assert_eq!(hunt.status.code(), Some(4), "{hunt:?}");
+    assert!(String::from_utf8_lossy(&hunt.stderr).contains("a fault may still be in force"), "{hunt:?}");
 }

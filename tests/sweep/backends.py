@@ -13,10 +13,13 @@ SSH = shlex.join(["sh", "-c", 'for last; do [ "$last" != -G ] || exit; done; SSH
 
 
 def on_a_host(plan: Plan) -> None:
-    del plan.workload["cluster.shared"]
     # Files that a command names are copied to the host, which an interpreter would not survive.
     command = shlex.join(["sh", "-c", f"exec {plan.workload['cluster.command']}"])
-    plan.workload.update({"cluster.hosts.A": "127.0.0.1", "cluster.command": command})
+    groups = plan.workload.get("group", [])
+    for group in groups:
+        group["command"] = command
+    nodes = plan.workload["cluster.nodes"] + [node for group in groups for node in group["nodes"]]
+    plan.workload.update({"cluster.hosts": dict.fromkeys(nodes, "127.0.0.1"), "cluster.command": command})
 
 
 @contextmanager

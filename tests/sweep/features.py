@@ -263,8 +263,8 @@ MOMENTS = [
 OF_PROCESSES = " ".join(fault.name for fault in FAULTS if fault.name != "command") + " right-down-until-heal read-only from-restart"
 BACKENDS = [
     Feature("local", 1, lambda p: None),
-    # Several nodes on one host would each have notes of their own, and a power loss would take these.
-    Feature("host", 1, on_a_host, needs="single", unless="power-loss corrupt-last-copy wipe-monitor"),
+    # The packets of nodes on one host cannot be told apart.
+    Feature("host", 0.4, on_a_host, unless="partition delay chaos corrupt-file corrupt-last-copy"),
     Feature("external", 3, lambda p: None, unless=f"{OF_PROCESSES} fronts convergence unique-ids exits-once"),
 ]
 

@@ -1,11 +1,12 @@
 //! Violations that the harness may have caused itself: by standing still, or by taking copies of data. They leave a check `unknown`.
 
-use histories::history::{History, Op, Outcome};
+use histories::history::{Fault, History, Op, Outcome};
 use loads::{Effect, Shape};
 
 use crate::copies::{How, Loss};
 use crate::facts::final_answers;
 use crate::facts::membership;
+use crate::facts::reach::windows::is_up;
 use crate::facts::silence::answered_alone;
 use crate::findings::text::at;
 use crate::{Check, CheckResult, DecodedHistory, Need, Run, Sight, Verdict, Violation};
@@ -254,13 +255,44 @@ pub(crate) fn without(mut result: CheckResult, excuse: impl Fn(&Violation) -> Op
     result
 }
 
-/// Keeps only the violations of the kinds that `hold` however many replicas and voters there are, if a node without clients may be one.
-pub(crate) fn beside_others(run: &Run, result: CheckResult, hold: &[&str]) -> CheckResult {
-    without(result, |Violation { kind, .. }| {
-        let other = membership::others(run.history).find(|node| run.copies().may_hold_data(node));
-        let other = other.filter(|_| !hold.contains(kind))?;
-        Some(format!(
-            "it found `{kind}`, which is a violation unless {other} is a replica, votes or passes messages on"
-        ))
+/// Keeps the violations that no node outside the members explains. The kind `certain` holds however many replicas and voters there are,
+/// and `unserved` is that of a majority that does not serve.
+pub(crate) fn beside_others(run: &Run, result: CheckResult, certain: &str, unserved: &str) -> CheckResult {
+    let history = run.history;
+    without(result, |Violation { kind, ops, .. }| {
+        let mut others = membership::others(history).filter(|node| run.copies().may_hold_data(node));
+        let unless = if *kind == unserved {
+            let ns = history.op(*ops.first()?)?.invoked_ns;
+            let is_hit = |node: &str, fault: &Fault| {
+                fault.target.iter().any(|it| &**it == node)
+                    || fault.links().iter().any(|(from, to)| [*from, *to].contains(&node))
+            };
+            let is_away = |node: &&str| {
+                !is_up(history, node, ns, ns)
+                    || history.faults.iter().any(|fault| fault.overlaps(ns, ns) && is_hit(node, fault))
+            };
+            let lingers = |node: &&String| {
+                is_up(history, node, ns, ns) && membership::was_member(history, node, ns, ns) != Some(true)
+            };
+            // Nodes that were given a fixed list of peers count a spare as a member that is down.
+            let nodes = history.contract.nodes.iter().map(String::as_str);
+            let is_short = 2 * nodes.clone().filter(is_away).count() >= nodes.len();
+            let is_spare =
+                |node: &&str| history.lives.get(*node).into_iter().flatten().all(|it| it.started_ns > ns);
+            let spare = nodes.clone().find(is_spare).filter(|_| is_short && !history.has_fixed_members());
+            match others.find(is_away).or(spare) {
+                Some(other) => format!("the nodes need {other}"),
+                None => format!(
+                    "{}, which ran outside the cluster, disturbed it",
+                    history.contract.nodes.iter().find(lingers)?
+                ),
+            }
+        } else {
+            format!(
+                "{} is a replica, votes or passes messages on",
+                others.next().filter(|_| *kind != certain)?
+            )
+        };
+        Some(format!("it found `{kind}`, which is a violation unless {unless}"))
     })
 }

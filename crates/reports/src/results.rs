@@ -597,6 +597,9 @@ pub struct Failure {
     /// Whether the disk of the results was full, which may have harmed the nodes and the history too.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub disk_full: bool,
+    /// Whether an `undo` has failed in a cluster that outlives the run.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub fault_stays: bool,
     /// The command that installs what the workload needs, if that is missing.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub install: Option<Box<str>>,

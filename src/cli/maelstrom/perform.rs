@@ -9,7 +9,7 @@ use super::flags::{Program, Settings};
 use super::results_map;
 use super::store::{self, STORE};
 use super::translate::{self, Translated};
-use crate::cli::run::{command, print, typed};
+use crate::cli::run::{print, typed};
 use crate::cli::{EXIT_BROKEN, EXIT_INTERRUPTED};
 use crate::run::engine::{self, Finished, Options};
 use checks::{CheckMode, Verdict};
@@ -99,7 +99,8 @@ impl<'a> Tester<'a> {
             .join("workload.toml")
             .display()
             .to_string();
-        (results.rerun, results.file) = (command(vec!["run".to_owned(), saved.clone()]), saved);
+        (results.rerun, results.file) =
+            (crate::cli::shrink::rerun(saved.as_ref(), &self.program.isolation.all_flags()), saved);
         results.command = Some(typed());
         results.write(&folder.results()).map_err(crate::output::file::at(&folder.results()))?;
         if self.program.log_stderr {

@@ -60,7 +60,7 @@ pub struct Options {
     /// Whether the workload's seed replaces that of a hunt that is resumed.
     pub has_seed: bool,
     /// The command that runs the workload in a file.
-    pub rerun: fn(&Path) -> String,
+    pub rerun: fn(&Path, &[String]) -> String,
 }
 
 /// Hunts, or resumes the hunt in `options.out`.
@@ -75,7 +75,7 @@ pub fn hunt(
     board: &Board,
 ) -> Result<Summary, String> {
     let deadline = Instant::now() + options.time;
-    let stop: Stop<'_> = &|| is_interrupted() || trials.full_disk().is_some();
+    let stop: Stop<'_> = &|| is_interrupted() || trials.obstacle().is_some();
     let (journal, lines) = Journal::open(&options.out)?;
     let summary = Summary { workload: subject.name.clone(), seed: subject.seed, ..Summary::default() };
     let mut hunt = Hunt {
@@ -103,7 +103,7 @@ pub fn hunt(
             hunt.keep(caught, None, stop);
         }
     }
-    let problem = trials.full_disk().map(str::to_owned).or(hunt.summary.problem.take());
+    let problem = trials.obstacle().map(str::to_owned).or(hunt.summary.problem.take());
     let evidence = hunt.summary.tried.evidence();
     Ok(Summary {
         evidence,
@@ -312,7 +312,7 @@ impl Hunt<'_> {
         let name = own.map_or_else(|| self.files.unused(&usual_name(&kind)), Path::to_owned);
         let (out, trials, tried) = (&self.options.out, self.trials, &self.summary.tried);
         let file = out.join(&name);
-        let saved = SavedWorkload { path: &file, rerun: (self.options.rerun)(&file) };
+        let saved = SavedWorkload { path: &file, rerun: (self.options.rerun)(&file, &self.trials.flags) };
         let others =
             |trial: &Trial| trial.kinds().into_iter().filter(|other| *other != kind).collect::<Vec<_>>();
         let is_shrunk = !self.options.shrink_time.is_zero() && kind != outcome::failure();

@@ -89,8 +89,8 @@ pub enum Call {
     /// Gives the node files of its own, if it sees one of these folders of other agents.
     /// `Option<String>`: what it has to share all the same.
     Separate(Vec<PathBuf>),
-    /// Has the process of this name traced. `()`
-    Trace(String, Traced, FileSystem),
+    /// Has the process of this name traced, except in these folders. `()`
+    Trace(String, Traced, FileSystem, Vec<PathBuf>),
     /// `()`
     Change(Change),
     /// [`tracer::Counts`]

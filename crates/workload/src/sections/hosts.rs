@@ -81,6 +81,9 @@ pub(crate) fn check(section: &Section<'_>, workload: &Workload) {
             );
         }
     }
+    if !cluster.shared.is_empty() && histories::sorted(cluster.hosts.values()).len() > 1 {
+        field.fail("cannot be combined with `shared`", "expected one host for all nodes, or no `shared`");
+    }
     if !cluster.at.is_empty() {
         field.fail("cannot be combined with `at`", "expected at most one of them");
     }

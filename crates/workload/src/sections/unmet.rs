@@ -10,13 +10,12 @@ use config::{Field, Problem, Section, Table, Val};
 use loads::{OpSpec, Replica, Shape};
 
 /// Tables and keys by their paths, with what each needs.
-pub const OF_KEYS: [(&str, Capability); 6] = [
+pub const OF_KEYS: [(&str, Capability); 5] = [
     ("group", Processes),
     ("members", Processes),
     ("cluster.forbid-in-log", Processes),
     ("setup", OwnCluster),
     ("cluster.dir", Folders),
-    ("cluster.shared", Folders),
 ];
 
 type IsUsed = fn(&ClusterSpec) -> bool;
@@ -84,8 +83,11 @@ pub(crate) fn check(top: &Section<'_>, workload: &Workload, protocol: &Protocol)
     let mut flags: Vec<String> = parts.iter().rev().map(|it| format!("--unset {}", it.unset)).collect();
     flags.dedup();
     for (place, Part { field, needs, expected, .. }) in parts.iter().enumerate() {
-        let help =
-            (place + 1 == parts.len()).then(|| format!("to run without all that, add {}", flags.join(" ")));
+        // A --set comes after every --unset.
+        let is_set = parts.iter().any(|part| part.field.node.at.flag.is_some());
+        let of_flags = if is_set { ", and take it out of --set" } else { "" };
+        let help = (place + 1 == parts.len())
+            .then(|| format!("to run without all that, add {}{of_flags}", flags.join(" ")));
         field.fail_help(offer.refusal(needs).unwrap_or_default(), *expected, help);
     }
 

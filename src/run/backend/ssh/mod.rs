@@ -158,7 +158,12 @@ impl Backend for Ssh {
         traced: Traced,
     ) -> Result<Arc<dyn Tracing>, String> {
         let host = Arc::clone(self.session(&spec.id)?);
-        let asked = host.ask::<()>(Call::Trace(spec.id.clone(), traced, node.file_system));
+        let asked = host.ask::<()>(Call::Trace(
+            spec.id.clone(),
+            traced,
+            node.file_system,
+            node.process.confinement.shared.clone(),
+        ));
         asked.wait().map_err(|why| format!("on {}, {why}", host.destination()))?;
         Ok(host)
     }
@@ -224,7 +229,8 @@ impl Backend for Ssh {
                 .and_then(|()| place.session.write(&process.files, true))
                 .and_then(|()| place.session.renew())
                 .and_then(|_| {
-                    let others = self.places.iter().filter(|other| other.node != place.node);
+                    let is_apart = process.confinement.shared.is_empty();
+                    let others = self.places.iter().filter(|other| is_apart && other.node != place.node);
                     let folders = others.map(|other| other.session.host().folder.clone()).collect();
                     place.session.ask::<Option<String>>(Call::Separate(folders)).wait()
                 });

@@ -41,7 +41,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use crate::counts;
 use crate::excuses::beside_others;
 use crate::facts::reach::answers::Answers;
-use crate::facts::reach::windows::{Window, end_of_load, group, is_majority, of_majorities};
+use crate::facts::reach::windows::{Window, end_of_load, group, majority, of_majorities};
 use crate::facts::reach::{Reach, members};
 use crate::facts::{Facts, LifeId, NodeId, membership};
 use crate::findings::Findings;
@@ -81,11 +81,7 @@ pub static LEADER: Check = Check {
             ("writes_after_a_newer_leader", deposed),
             ("windows", judged),
         ]);
-        beside_others(
-            run,
-            findings.conclude(facts, evidence, unknown),
-            &["two-leaders-one-term", "no-leader"],
-        )
+        beside_others(run, findings.conclude(facts, evidence, unknown), "two-leaders-one-term", "no-leader")
     },
     loads: &[&loads::REGISTER, &loads::BROADCAST, &loads::LOG],
     understands: Understands::Anything,
@@ -209,8 +205,8 @@ fn leaderless_throughout<'h>(facts: &Facts<'h>) -> Option<GroupInterval<'h>> {
     leaderless(run, led).into_iter().find_map(|(from_ns, to_ns)| {
         let elect_ns = history.elect_within_ns(from_ns, to_ns)?;
         let group = group(&reach, history, from_ns, to_ns);
-        let is_majority = is_majority(&reach, history, Window { from_ns, until_ns: to_ns, group });
-        (is_majority && to_ns - from_ns > elect_ns).then(|| (reach.names(group), (from_ns, to_ns)))
+        let group = majority(&reach, history, Window { from_ns, until_ns: to_ns, group })?;
+        (to_ns - from_ns > elect_ns).then(|| (reach.names(group), (from_ns, to_ns)))
     })
 }
 

@@ -122,7 +122,8 @@ pub static QUORUM: Check = Check {
         beside_others(
             run,
             findings.conclude(facts, evidence, unknown),
-            &["two-values-one-version", "refused-with-quorum"],
+            "two-values-one-version",
+            "refused-with-quorum",
         )
     },
     ..Check::DEFAULT

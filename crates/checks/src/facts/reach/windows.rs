@@ -44,35 +44,31 @@ pub fn windows(reach: &Reach, history: &History, least: usize) -> Vec<Window> {
     found.collect()
 }
 
-/// Whether the group of `window` consisted of members, and was a majority of them, while none came or went. Nodes without clients may be
-/// needed for an election, so they must have been up and left alone.
-pub fn is_majority(reach: &Reach, history: &History, Window { from_ns, until_ns, group }: Window) -> bool {
-    let (_, most) = membership::count(history, from_ns, until_ns);
-    let is_member = |node: &&str| membership::was_member(history, node, from_ns, until_ns) == Some(true);
-    let faults = || {
-        history
-            .faults
-            .iter()
-            .filter(|it| it.began_ns < until_ns && it.ended_ns.is_none_or(|end| end > from_ns))
-    };
-    let others: Vec<&str> = membership::others(history).collect();
-    let disturbs = |fault: &Fault| {
-        Maintenance::of(&fault.f).is_some_and(Maintenance::changes_members)
-            || fault.target.iter().any(|node| others.contains(&&**node))
-            || fault.links().iter().any(|(from, to)| others.contains(from) && others.contains(to))
-    };
-    2 * u64::from(group.count_ones()) > most
-        && reach.names(group).iter().all(is_member)
-        && others.iter().all(|node| is_up(history, node, from_ns, until_ns))
-        && !faults().any(disturbs)
+/// The members in the group of `window`, if they were a majority, and none came or went.
+pub fn majority(
+    reach: &Reach,
+    history: &History,
+    Window { from_ns, until_ns, group }: Window,
+) -> Option<NodeSet> {
+    let is_member =
+        |node: &usize| membership::was_member(history, reach.names[*node], from_ns, until_ns) == Some(true);
+    let group = members(group).filter(is_member).fold(0, |set: NodeSet, node| set | 1 << node);
+    let mut changes =
+        history.faults.iter().filter(|it| Maintenance::of(&it.f).is_some_and(Maintenance::changes_members));
+    let is_steady = !changes.any(|it| it.began_ns < until_ns && it.ended_ns.is_none_or(|end| end > from_ns));
+    (is_steady && 2 * u64::from(group.count_ones()) > membership::count(history, from_ns, until_ns).1)
+        .then_some(group)
 }
 
-/// The [`windows`] whose group [is a majority](is_majority).
+/// The [`windows`] of a [`majority`]. Other nodes may still be the reason if it does not serve.
 pub fn of_majorities(reach: &Reach, history: &History, least: usize) -> Vec<Window> {
-    windows(reach, history, least).into_iter().filter(|window| is_majority(reach, history, *window)).collect()
+    let all = windows(reach, history, least).into_iter();
+    all.filter_map(|window| Some(Window { group: majority(reach, history, window)?, ..window }))
+        .filter(|window| window.group.count_ones() as usize >= least)
+        .collect()
 }
 
-fn is_up(history: &History, node: &str, from_ns: u64, to_ns: u64) -> bool {
+pub fn is_up(history: &History, node: &str, from_ns: u64, to_ns: u64) -> bool {
     history.lives.get(node).into_iter().flatten().any(|life| {
         life.ready_ns.is_some_and(|ready_ns| ready_ns <= from_ns)
             && life.ended_ns.is_none_or(|ended_ns| ended_ns >= to_ns)
@@ -117,6 +113,8 @@ pub fn group(reach: &Reach, history: &History, from_ns: u64, to_ns: u64) -> Node
                     links[from] |= 1 << to;
                     links[to] |= 1 << from;
                 }
+                // A node without clients has no part in a group.
+                _ if [from, to].iter().all(|node| history.lives.contains_key(**node)) => {}
                 // A link to the clients: whether the node serves cannot be seen.
                 (Some(node), None) | (None, Some(node)) => affected |= 1 << node,
                 (None, None) => {}

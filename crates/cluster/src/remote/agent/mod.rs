@@ -177,7 +177,9 @@ impl Agent {
             Call::Separate(others) => {
                 json(others.iter().any(|it| it.exists()).then(|| self.running.separate()).flatten())
             }
-            Call::Trace(name, traced, model) => json(self.running.trace(name, traced, model)?),
+            Call::Trace(name, traced, model, shared) => {
+                json(self.running.trace(name, traced, model, shared)?)
+            }
             Call::Change(change) => self.running.tracer().map(|tracer| tracer.change(change)).and_then(json),
             Call::CountCalls => json(self.running.tracer()?.counts()),
             Call::LosePower(torn) => json(for_the_wire(self.running.tracer()?.lose_power(torn)?)),

@@ -72,10 +72,16 @@ impl Running {
         Ok(written)
     }
 
-    pub fn trace(&self, name: String, traced: Traced, model: FileSystem) -> Result<(), String> {
+    pub fn trace(
+        &self,
+        name: String,
+        traced: Traced,
+        model: FileSystem,
+        mut shared: Vec<PathBuf>,
+    ) -> Result<(), String> {
         tracer::probe(traced).map_err(|why| why.to_string())?;
-        let tracer =
-            Tracer::start(&name, traced, vec![self.followed(&name)]).map_err(|error| error.to_string())?;
+        shared.push(self.followed(&name));
+        let tracer = Tracer::start(&name, traced, shared).map_err(|error| error.to_string())?;
         tracer.set_file_system(model);
         self.tracer.set((name, (Arc::new(tracer), traced))).map_err(|_| "it is traced already".to_owned())
     }

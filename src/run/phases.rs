@@ -12,7 +12,6 @@ use tokio::runtime::Runtime;
 use tokio::sync::watch;
 use tokio::task;
 
-use super::commands::Commands;
 use super::context::RunContext;
 use super::events::Events;
 use super::folder::Folder;

@@ -51,3 +51,5 @@ pub mod undeclared;
 mod unready;
 mod wipe;
 pub mod world;
+
+pub use supervisor as order;

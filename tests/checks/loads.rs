@@ -91,7 +91,7 @@ fn an_element_is_lost_only_if_every_node_was_drained() {
 }
 
 #[test]
-fn a_bank_may_be_gone_if_it_was_only_in_the_memory_of_killed_nodes() {
+fn a_bank_may_be_gone_from_the_memory_of_killed_nodes_or_from_one_that_catches_up() {
     let (bank, transfer) = (r#"{"0":5,"1":5}"#, r#"{"from":0,"to":1,"amount":0}"#);
     let ops =
         [["open", bank, "ok", bank], ["transfer", transfer, "ok", transfer], ["read", "null", "ok", bank]];
@@ -100,6 +100,14 @@ fn a_bank_may_be_gone_if_it_was_only_in_the_memory_of_killed_nodes() {
         verdict("bank", &settled(build, "read", &[[Some("{}"); 3]]))
     };
     assert_eq!(["disk", "memory"].map(gone), [Verdict::Invalid, Verdict::Unknown]);
+
+    // On hosts, nodes that still talk may be catching up.
+    let unseen = |at_c| {
+        let mut build = settled(run(&ops), "read", &[[Some(bank), Some(bank), Some(at_c)]]);
+        build.events.iter_mut().for_each(|(_, line)| *line = line.replace("stuck", "unseen"));
+        verdict("bank", &build)
+    };
+    assert_eq!([r#"{"0":4,"1":6}"#, "{}"].map(unseen), [Verdict::Valid, Verdict::Unknown]);
 }
 
 /// Sets and counters both have `add` and `read`, and this counter answers as a set does.

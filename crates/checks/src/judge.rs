@@ -102,8 +102,11 @@ fn saw_the_end(run: &Run, check: &Check, mut result: CheckResult) -> CheckResult
         return result;
     }
     let finals: Vec<u64> = histories::sorted(final_answers::of(history, load).map(|op| op.index));
-    // A timeless check does not wait for anything to arrive.
-    let mut doubt = if check.timeless { None } else { final_answers::gap(history, load, run.setup) };
+    // A timeless check does not wait for anything to arrive, but only a final answer proves that all is gone.
+    let mut doubt = match check.timeless {
+        true => final_answers::left_empty(history, load),
+        false => final_answers::gap(history, load, run.setup),
+    };
     let mut is_proved = |violation: &Violation| {
         let ops = || violation.ops.iter().filter_map(|index| history.op(*index));
         let Some(read) = ops().find(|op| finals.binary_search(&op.index).is_ok()) else { return false };

@@ -50,6 +50,15 @@ pub fn undrained<'h>(history: &'h History, load: &Load) -> Option<&'h str> {
     Some(ops().find(|op| op.invoked_ns >= round_ns && !op.is_ok())?.node.as_deref().unwrap_or("a node"))
 }
 
+/// Why it stays open whether a node has lost all: its last answer for a key was empty, but it may not have been done.
+pub fn left_empty(history: &History, load: &Load) -> Option<String> {
+    let why = history.unfinished().filter(|_| load.replica == Replica::Answers)?;
+    let settle_ns = history.phase_began_ns(Phase::Settle)?;
+    let late = history.ops.iter().filter(|op| op.invoked_ns >= settle_ns && op.is_load() && op.is_ok());
+    let last: BTreeMap<_, _> = late.map(|op| ((&op.node, &op.key), op.output())).collect();
+    last.values().any(|shown| shown.is_nil() || ["{}", "[]"].contains(&&*shown.plain())).then_some(why)
+}
+
 /// Why the final answers do not show all that was kept; `None` if they do.
 pub fn gap(history: &History, load: &Load, setup: Setup) -> Option<String> {
     if let Some(why) = history.unfinished() {

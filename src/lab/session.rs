@@ -165,6 +165,15 @@ impl Session {
             return Err(Refusal::conflict(format!("`{}` {why}", scheduled.f)));
         }
         shared.backend.admit(&scheduled).map_err(Refusal::conflict)?;
+        let loses_files =
+            histories::history::Harm::of(scheduled.f) == Some(histories::history::Harm::LosesFiles);
+        if loses_files && !shared.plan.nodes.iter().all(|node| node.may_be_wiped) {
+            let why = format!(
+                "`{}` needs the nodes' first files: start the lab with a workload that has this fault",
+                scheduled.f
+            );
+            return Err(Refusal::conflict(why));
+        }
         let needed = workload::fault::traced([&scheduled]);
         if needed.disk && !self.traced.disk || needed.clock && !self.traced.clock {
             let why = format!("`{}` needs nodes that are traced: start the lab with --trace", scheduled.f);

@@ -21,7 +21,7 @@ const TAIL_BYTES: u64 = 4096;
 
 pub(super) struct DirectCommands {
     pub specs: Vec<NodeSpec>,
-    /// The command under way at each node.
+    /// The commands under way, by [their names](Purpose::name).
     pub started: Mutex<BTreeMap<String, Started>>,
 }
 
@@ -55,19 +55,19 @@ impl Commands for DirectCommands {
         };
         self.started
             .lock()
-            .insert(node.to_owned(), start().map_err(|error| format!("`{program}`: {error}"))?);
+            .insert(spec.id.clone(), start().map_err(|error| format!("`{program}`: {error}"))?);
         Ok(())
     }
 
-    fn outcome(&self, node: &str, _: Purpose) -> Option<CommandEnd> {
-        let status = self.started.lock().get_mut(node)?.child.try_wait().transpose()?;
-        let output = self.started.lock().remove(node)?.last_lines().unwrap_or_default();
+    fn outcome(&self, node: &str, purpose: Purpose) -> Option<CommandEnd> {
+        let status = self.started.lock().get_mut(&purpose.name(node))?.child.try_wait().transpose()?;
+        let output = self.started.lock().remove(&purpose.name(node))?.last_lines().unwrap_or_default();
         Some(CommandEnd { code: status.ok().and_then(|status| status.code()), output })
     }
 
-    fn abort(&self, node: &str, _: Purpose) {
+    fn abort(&self, node: &str, purpose: Purpose) {
         // The id is still that of the child, which has not been waited for. It may have ended meanwhile.
-        if let Some(Started { child, .. }) = self.started.lock().get(node) {
+        if let Some(Started { child, .. }) = self.started.lock().get(&purpose.name(node)) {
             let _ = killpg(Pid::from_raw(child.id().cast_signed()), Signal::SIGKILL);
         }
     }

@@ -23,7 +23,7 @@ const POLL: Duration = Duration::from_millis(100);
 const LONGEST: Duration = Duration::from_secs(130);
 
 /// Sender and receiver.
-type Way = (usize, usize);
+pub(super) type Way = (usize, usize);
 
 /// The index of the node `of` among the peers of the node `at`.
 pub(super) fn index_among_peers(of: usize, at: usize) -> usize {

@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 
 use parking_lot::Mutex;
 
-use super::backoff::{Backoffs, index_among_peers};
+use super::backoff::{Backoffs, Way, index_among_peers};
 use super::survey::{Place, addresses, at_once};
 use cluster::remote::protocol::{Call, Counts, Listener, Peer, Rules};
 use histories::history::Impact;
@@ -33,8 +33,8 @@ pub struct Filters {
 #[derive(Default)]
 struct State {
     /// By sender and receiver.
-    wanted: BTreeMap<(usize, usize), LinkPolicy>,
-    applied: BTreeMap<(usize, usize), LinkPolicy>,
+    wanted: BTreeMap<Way, LinkPolicy>,
+    applied: BTreeMap<Way, LinkPolicy>,
     /// Of each node: those of the workload, and all others on which it was seen to listen. No cut may be passed by these.
     ports: Vec<BTreeSet<u16>>,
     /// What each host has counted of its peers.
@@ -57,11 +57,7 @@ fn are_alike(places: &[Place], one: usize, other: usize) -> bool {
 }
 
 /// Two nodes that are alike, and that `fault` may have to treat differently. `ids`: all nodes.
-fn told_apart(
-    fault: &ScheduledFault,
-    ids: &[String],
-    alike: impl Fn(usize, usize) -> bool,
-) -> Option<(usize, usize)> {
+fn told_apart(fault: &ScheduledFault, ids: &[String], alike: impl Fn(usize, usize) -> bool) -> Option<Way> {
     let is_cut =
         |from: usize, to: usize| links(fault).any(|link| link == (&ids[from], &ids[to], Impairment::Cut));
     // A fault that is aimed at a role has no links yet. Loss and delay would apply twice.
@@ -163,7 +159,7 @@ impl Filters {
         Ok(())
     }
 
-    fn link(&self, from: &str, to: &str) -> Option<(usize, usize)> {
+    fn link(&self, from: &str, to: &str) -> Option<Way> {
         let find = |node: &str| self.places.iter().position(|place| place.node == node);
         find(from).zip(find(to)).filter(|(from, to)| from != to)
     }
@@ -202,7 +198,7 @@ impl Filters {
         let stalled: Vec<_> =
             self.places.iter().zip(asked).map(|(place, answer)| or_give_up(place, answer.wait())).collect();
         let loses = |policy: &LinkPolicy| policy.cut || policy.datagram_faults.drop > 0.0;
-        let losing = |all: &BTreeMap<(usize, usize), LinkPolicy>| -> BTreeSet<_> {
+        let losing = |all: &BTreeMap<Way, LinkPolicy>| -> BTreeSet<_> {
             // Acknowledgements take the other direction.
             all.iter()
                 .filter(|(_, policy)| loses(policy))

@@ -54,6 +54,8 @@ pub struct HuntArgs {
     overrides: OverrideArgs,
     #[command(flatten)]
     isolation: IsolationArgs,
+    #[command(flatten)]
+    clock: super::simulate::SimulateArgs,
     /// Print the summary as JSON
     #[arg(long)]
     json: bool,
@@ -124,8 +126,10 @@ pub(super) fn trials(
 fn perform(args: &HuntArgs, workload: &Workload) -> Result<u8, (u8, String)> {
     refuse_matrix(workload).map_err(|why| (EXIT_USAGE, why))?;
     args.isolation.check(workload)?;
+    args.clock.check(workload.offer(), &args.isolation)?;
     let out = folder("hunt", workload, args.out.as_deref(), args.partition);
-    let (interrupt, trials) = (interrupt()?, trials(&out, args.jobs, &args.isolation)?);
+    let (interrupt, mut trials) = (interrupt()?, trials(&out, args.jobs, &args.isolation)?);
+    trials.are_simulated = args.clock.simulate;
     let subject = subject(workload, &out);
     let plan = subject.describe().map_err(|why| (EXIT_USAGE, why))?;
     let board = Board::new(ProgressMode::choose(args.quiet));

@@ -90,6 +90,7 @@ impl IsolationArgs {
             rerun: String::new(),
             cell: Vec::new(),
             ends_at: None,
+            simulation: None,
         })
     }
 }

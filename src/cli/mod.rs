@@ -19,19 +19,21 @@ mod names;
 mod needs;
 mod node;
 mod overrides;
+mod replay;
 mod report;
 mod run;
 mod schema;
 pub mod selftest;
 mod serve;
 mod shrink;
+mod simulate;
 mod trace;
 mod try_out;
 mod validate;
 mod warden;
 
 use std::ffi::OsString;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
 use clap::{CommandFactory as _, FromArgMatches as _, Parser, Subcommand};
@@ -65,6 +67,7 @@ enum Command {
     Report(report::ReportArgs),
     Serve(serve::ServeArgs),
     Explain(explain::ExplainArgs),
+    Replay(replay::ReplayArgs),
     Shrink(shrink::ShrinkArgs),
     Hunt(hunt::HuntArgs),
     Crash(crash::CrashArgs),
@@ -79,6 +82,15 @@ enum Command {
     /// Supervise the processes of a run; started by the harness itself
     #[command(hide = true)]
     Warden,
+    /// Supervise all processes of a run in simulated time; started by the harness itself
+    #[command(hide = true)]
+    Simulator,
+    /// Run a workload inside a simulation; started by the harness itself
+    #[command(hide = true)]
+    Simulated {
+        folder: PathBuf,
+        file: PathBuf,
+    },
     /// Run a node on a host; started by the harness itself
     #[command(hide = true)]
     Agent {
@@ -152,6 +164,9 @@ fn perform(command: Command) -> ExitCode {
         Command::Client(args) => client::main(args),
         Command::Completions(args) => manual::completions(&args, self::command()),
         Command::Man(args) => manual::man(&args, self::command()),
+        Command::Replay(args) => replay::main(&args),
+        Command::Simulator => simulate::simulator(),
+        Command::Simulated { folder, file } => simulate::simulated(&folder, &file),
         Command::Warden => warden::main(),
         Command::Agent { home } => agent::main(home),
     }

@@ -31,6 +31,7 @@ mod tests {
         let mut all: Vec<_> =
             COMMANDS.iter().map(|it| (format!("harness {}", it.name), it.needs.to_vec())).collect();
         all.push(("--isolation".to_owned(), crate::cli::isolation::NEEDS.to_vec()));
+        all.push(("--simulate".to_owned(), crate::cli::simulate::NEEDS.to_vec()));
         let keys = workload::OF_KEYS.into_iter().chain(workload::OF_NODES.map(|(key, need, _)| (key, need)));
         all.extend(keys.map(|(key, need)| (key.to_owned(), vec![need])));
         all.extend(workload::fault::kinds::FAULTS.iter().map(|it| (it.name.to_owned(), it.needs.to_vec())));

@@ -64,6 +64,8 @@ pub struct ShrinkArgs {
     sets: Vec<String>,
     #[command(flatten)]
     isolation: IsolationArgs,
+    #[command(flatten)]
+    clock: super::simulate::SimulateArgs,
     /// The folder for results; one failed run of the small workload is kept there
     #[arg(long, value_name = "DIR", default_value = DEFAULT_RESULTS)]
     results: PathBuf,
@@ -92,15 +94,14 @@ pub fn main(args: &ShrinkArgs) -> ExitCode {
     ExitCode::from(done.unwrap_or_else(fail))
 }
 
-/// Reads the failed run, and makes sure that the result can be written.
-fn load(args: &ShrinkArgs) -> Result<Failure, String> {
-    let shown = args.run.display();
-    let expected = "expected the folder of a run that was invalid, such as results/chaos/latest";
-    fs::metadata(&args.run).map_err(|error| format!("{shown}: {error}; {expected}"))?;
-    let is_of_run = |name: &str| args.run.ends_with(name);
+/// The folder of the run that `run` names, which may be one of its files.
+pub(super) fn folder_of_run<'p>(run: &'p Path, expected: &str) -> Result<&'p Path, String> {
+    let shown = run.display();
+    fs::metadata(run).map_err(|error| format!("{shown}: {error}; {expected}"))?;
+    let is_of_run = |name: &str| run.ends_with(name);
     let folder = match ["results.json", "history.jsonl", "report.html"].into_iter().any(is_of_run) {
-        true => folder_of(&args.run),
-        false => &args.run,
+        true => folder_of(run),
+        false => run,
     };
     if folder.join("latest").is_dir() {
         return Err(format!(
@@ -108,6 +109,14 @@ fn load(args: &ShrinkArgs) -> Result<Failure, String> {
             folder.join("latest").display()
         ));
     }
+    Ok(folder)
+}
+
+/// Reads the failed run, and makes sure that the result can be written.
+fn load(args: &ShrinkArgs) -> Result<Failure, String> {
+    let shown = args.run.display();
+    let expected = "expected the folder of a run that was invalid, such as results/chaos/latest";
+    let folder = folder_of_run(&args.run, expected)?;
     let (true, Ok(text)) =
         (folder.join("results.json").exists(), fs::read_to_string(folder.join("workload.toml")))
     else {
@@ -124,7 +133,10 @@ fn load(args: &ShrinkArgs) -> Result<Failure, String> {
         show_errors(&errors);
         "the workload of that run is not valid here; `--node`, `--var` and `--set` change it".to_owned()
     })?;
-    args.isolation.check(&workload).map_err(|(_, why)| why)?;
+    args.isolation
+        .check(&workload)
+        .and(args.clock.check(workload.offer(), &args.isolation))
+        .map_err(|(_, why)| why)?;
     if workload.faults.is_empty() && !results.faults.is_empty() {
         return Err(format!(
             "{shown}: its faults were made by hand; save them as a workload in the lab, and run that"
@@ -185,7 +197,8 @@ fn perform(args: &ShrinkArgs, failure: &Failure, deadline: Instant) -> io::Resul
     let interrupt = Interrupt::install()?;
     let mut trials = Trials::new(&args.results, args.jobs.map(usize::from))?;
     trials.flags = args.isolation.all_flags();
-    if failure.results.isolation.is_some() && !args.isolation.is_asked() {
+    trials.are_simulated = args.clock.simulate;
+    if failure.results.isolation.is_some() && !args.isolation.is_asked() && !args.clock.simulate {
         trials.flags.push("--isolation=auto".to_owned());
     }
     let board = Board::new(ProgressMode::choose(args.quiet));
@@ -242,6 +255,10 @@ fn render(args: &ShrinkArgs, shrunk: &Shrunk, kept: Option<&Path>, rerun: &str) 
         lines.extend(summary.repetition().map(|repetition| style.wrap(&format!("- {repetition}"), 2)));
         let page = kept.map(|folder| folder.join("report.html"));
         lines.extend(page.map(|page| style.text(&format!("One of its runs: {}", page.display()))));
+        if let Some(folder) = kept.filter(|_| args.clock.simulate) {
+            let replay = command(vec!["replay".to_owned(), folder.display().to_string()]);
+            lines.push(style.text(&format!("That run fails every time:\n  {replay}")));
+        }
         lines.push(style.text(&format!("Run the small workload:\n  {rerun}")));
     } else {
         let advice = "The failed run still proves its violation. A rare one needs more time to return";

@@ -5,17 +5,16 @@ use std::time::{Instant, SystemTime};
 
 use super::folder::Folder;
 use super::options::Options;
-use super::outcome::Outcome;
+use super::outcome::{LoadOutcome, Outcome};
 use super::{limits, memory};
 use crate::checkers::{self, Programs};
 use crate::output::{disk, file};
 use checks::{Checked, Need};
-use clients::load::LoadStats;
 use cluster::sandbox::{Isolation, walk};
 use histories::history::History;
 use loads::RunRecord;
 use reports::build::RunFacts;
-use reports::results::{Failure, IsolationRow, NotUnderstood, Results, Versions};
+use reports::results::{Failure, IsolationRow, Results, Versions};
 use reports::{junit, page};
 use workload::Workload;
 
@@ -43,7 +42,7 @@ pub(super) fn check(
     // Exceeded limits come first: they are probably the cause of the others.
     outcome.failures.splice(..0, std::mem::take(&mut outcome.exceeded));
     // Whatever else went wrong probably followed from it.
-    if let Some(why) = outcome.lost_host.clone() {
+    if let Some(why) = outcome.void.clone() {
         outcome.failures.clear();
         outcome.leaderless = None;
         outcome.fail(why);
@@ -55,7 +54,7 @@ pub(super) fn check(
     // An assertion that has failed is a violation however far the run came.
     let has_assertions = record.observed.assertions.are_used();
     let promised = |name: &str| match leaderless {
-        _ if outcome.lost_host.is_some() => false,
+        _ if outcome.void.is_some() => false,
         _ if has_assertions && name == checks::ASSERTIONS.name => true,
         _ if !is_trusted => false,
         Some(_) => workload.check_needs(name, Need::Roles),
@@ -115,8 +114,7 @@ fn facts(
     began: Instant,
     outcome: Outcome,
 ) -> RunFacts {
-    let load = outcome.load.as_ref();
-    let not_understood = load.map(not_understood).unwrap_or_default();
+    let LoadOutcome { asked_rate, skipped, not_understood } = outcome.load.unwrap_or_default();
     RunFacts {
         workload: workload.name.clone(),
         file: workload.file.display().to_string(),
@@ -127,10 +125,10 @@ fn facts(
         duration_ms: u64::try_from(began.elapsed().as_millis()).unwrap_or(u64::MAX),
         rerun: options.rerun.clone(),
         folder: Some(shown(folder)),
-        asked_rate: load.map_or(0.0, |load| load.asked_rate),
+        asked_rate,
         clients: u64::from(workload.load.clients),
         load_ms: u64::try_from(outcome.load_took.as_millis()).unwrap_or(u64::MAX),
-        skipped: load.map_or(0, |load| load.skipped_slots),
+        skipped,
         settle_after_ms: workload
             .settle
             .after
@@ -152,18 +150,4 @@ fn isolation_row(isolation: &Isolation) -> IsolationRow {
 fn shown(folder: &Folder) -> String {
     let here = std::env::current_dir().and_then(|here| here.canonicalize()).unwrap_or_default();
     folder.root().strip_prefix(&here).unwrap_or(folder.root()).display().to_string()
-}
-
-fn not_understood(load: &LoadStats) -> Vec<NotUnderstood> {
-    let mut rows = Vec::new();
-    for node in &load.nodes {
-        rows.extend(node.samples.iter().map(|sample| NotUnderstood {
-            node: node.node.clone(),
-            f: sample.f.clone(),
-            count: sample.count,
-            why: sample.error.clone(),
-            raw: sample.raw.clone(),
-        }));
-    }
-    rows
 }

@@ -6,10 +6,8 @@ use std::time::{Instant, SystemTime};
 use super::folder::Folder;
 use super::node_data::Disposable;
 pub use super::options::Options;
-use super::outcome::Outcome;
 pub use super::phases::Control;
-use super::phases::{self, Ending, Running};
-use super::{conclude, plan};
+use super::{conclude, phases, plan, simulated};
 use reports::results::Results;
 use reports::verdict::EXIT_INVALID;
 use workload::Workload;
@@ -47,24 +45,16 @@ pub fn run_controlled(
     let folder = create_folder(workload, options, start.0)?;
     let directories = plan::directories(workload, &folder).into_iter();
     let disposable = Disposable::find(directories.filter(|_| workload.cluster.discards_data));
-    let mut outcome = Outcome { notes: workload.assumed.clone(), ..Outcome::default() };
-
-    let mut is_whole = false;
-    if let Some(system) = phases::set_up(workload, options, &folder, &mut outcome)? {
-        let mut running =
-            Running::begin((workload, options, &folder), system, control.is_some(), &mut outcome)?;
-        running.main(control, &mut outcome);
-        let ending = running.heal_and_settle(&mut outcome);
-        is_whole = ending == Ending::Settled && !options.interrupt.asked();
-        running.shut_down(ending, &mut outcome);
-    }
-
+    let mut outcome = match options.simulation {
+        Some(order) => simulated::perform((workload, options, &folder), order)?,
+        None => phases::perform((workload, options, &folder), control)?,
+    };
     conclude::inspect_folder(&folder, &mut outcome);
 
     options.interrupt.set_judging(true);
     let interrupted = options.interrupt.asked();
     // One that comes while the nodes are stopped takes nothing from the history.
-    if interrupted && !is_whole {
+    if interrupted && !outcome.is_whole {
         outcome.fail(INTERRUPTED);
     }
     let is_ended_early = outcome.is_ended_early;

@@ -39,6 +39,7 @@ pub mod rig;
 pub mod routed;
 pub mod settle;
 pub mod setup;
+pub mod simulated;
 pub mod so_far;
 pub mod stage;
 mod starved;

@@ -26,4 +26,6 @@ pub struct Options {
     pub hidden: Vec<PathBuf>,
     /// The violations of which the first ends the run, if any does.
     pub ends_at: Option<Awaited>,
+    /// Which order of threads is simulated. Only searches use others than 0. `None`: time is real.
+    pub simulation: Option<u64>,
 }

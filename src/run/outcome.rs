@@ -2,13 +2,17 @@
 
 use std::time::Duration;
 
+use serde::{Deserialize, Serialize};
+
 use clients::load::LoadStats;
-use reports::results::Failure;
+use reports::results::{Failure, NotUnderstood};
 
 /// The outcome of a run apart from its history.
-#[derive(Debug, Default)]
+#[derive(Debug, Default, Serialize, Deserialize)]
 pub(crate) struct Outcome {
-    pub load: Option<LoadStats>,
+    pub load: Option<LoadOutcome>,
+    /// Whether the replicas had the full time to converge.
+    pub is_whole: bool,
     pub load_took: Duration,
     pub failures: Vec<Failure>,
     pub notes: Vec<String>,
@@ -19,8 +23,8 @@ pub(crate) struct Outcome {
     pub is_program_broken: bool,
     /// Whether a violation has ended the load.
     pub is_ended_early: bool,
-    /// Says which host was lost. Nothing is judged then.
-    pub lost_host: Option<String>,
+    /// Why nothing is judged: a host was lost, or a program cannot be simulated.
+    pub void: Option<String>,
     /// Says that the history did not fit on its disk.
     pub full_disk: Option<String>,
 }
@@ -29,4 +33,25 @@ impl Outcome {
     pub fn fail(&mut self, what: impl Into<String>) {
         self.failures.push(Failure { what: what.into(), ..Failure::default() });
     }
+}
+
+#[derive(Debug, Default, Serialize, Deserialize)]
+pub(crate) struct LoadOutcome {
+    pub asked_rate: f64,
+    pub skipped: u64,
+    pub not_understood: Vec<NotUnderstood>,
+}
+
+pub(super) fn not_understood(load: &LoadStats) -> Vec<NotUnderstood> {
+    let mut rows = Vec::new();
+    for node in &load.nodes {
+        rows.extend(node.samples.iter().map(|sample| NotUnderstood {
+            node: node.node.clone(),
+            f: sample.f.clone(),
+            count: sample.count,
+            why: sample.error.clone(),
+            raw: sample.raw.clone(),
+        }));
+    }
+    rows
 }

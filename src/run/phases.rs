@@ -21,7 +21,7 @@ use super::memory::MemoryWatch;
 use super::messages::MessageLog;
 use super::operator::RealOperator;
 use super::options::Options;
-use super::outcome::Outcome;
+use super::outcome::{LoadOutcome, Outcome, not_understood};
 use super::stage::{self, Stage, WATCH_POLL};
 use super::system::{SetupError, System};
 use super::undeclared::Undeclared;
@@ -41,6 +41,22 @@ use workload::fault::world::Message;
 
 /// Called every few milliseconds in the main phase.
 pub type Control<'a> = &'a mut dyn FnMut(&Stage<'_>);
+
+/// Goes through all these phases. With `control`, the load is paused until its speed is set.
+pub(super) fn perform(
+    run @ (workload, options, folder): (&Workload, &Options, &Folder),
+    control: Option<Control<'_>>,
+) -> io::Result<Outcome> {
+    let mut outcome = Outcome { notes: workload.assumed.clone(), ..Outcome::default() };
+    if let Some(system) = set_up(workload, options, folder, &mut outcome)? {
+        let mut running = Running::begin(run, system, control.is_some(), &mut outcome)?;
+        running.main(control, &mut outcome);
+        let ending = running.heal_and_settle(&mut outcome);
+        outcome.is_whole = ending == Ending::Settled && !options.interrupt.asked();
+        running.shut_down(ending, &mut outcome);
+    }
+    Ok(outcome)
+}
 
 /// Starts the system and prepares it for the load. `None`: it has been stopped again, and `outcome` says why.
 pub(super) fn set_up(
@@ -196,7 +212,12 @@ impl<'a> Running<'a> {
         let fails_fast = stage.options.ends_at.is_some();
         // Nobody would hear of it otherwise.
         let is_told = fails_fast || control.is_some() || stage.options.progress != ProgressMode::Quiet;
-        let mut judge = if is_told { LiveJudge::new(&stage) } else { LiveJudge::Done };
+        // In a simulation it would be part of the schedule.
+        let mut judge = if is_told && stage.options.simulation.is_none() {
+            LiveJudge::new(&stage)
+        } else {
+            LiveJudge::Done
+        };
         let mut memory = MemoryWatch::new(workload.load.kind.replica);
         while !self.load.is_finished() || !requests.is_empty() {
             while requests.try_join_next().is_some() {}
@@ -230,9 +251,12 @@ impl<'a> Running<'a> {
         }
         outcome.load_took = epoch.elapsed().min(workload.load.duration);
         match self.system.runtime.block_on(&mut self.load) {
-            // Under control the rate varies, so there is no target rate.
-            Ok(stats) if control.is_some() => outcome.load = Some(LoadStats { asked_rate: 0.0, ..stats }),
-            Ok(stats) => outcome.load = Some(stats),
+            Ok(stats) => {
+                // Under control the rate varies, so there is no target rate.
+                let asked_rate = if control.is_some() { 0.0 } else { stats.asked_rate };
+                outcome.load =
+                    Some(LoadOutcome { asked_rate, skipped: stats.skipped_slots, ..Default::default() });
+            }
             Err(error) => outcome.fail(format!("the load generator failed: {error}")),
         }
     }
@@ -269,7 +293,8 @@ impl<'a> Running<'a> {
         shared.assertions.end();
         if let Some(load) = &mut outcome.load {
             // Responses to the final reads may also have failed to parse.
-            load.nodes = shared.targets.live().stats(self.run.0.load.rate, outcome.load_took).nodes;
+            load.not_understood =
+                not_understood(&shared.targets.live().stats(self.run.0.load.rate, outcome.load_took));
         }
         if ending != Ending::CutShort {
             end_watch(watch, &runtime);

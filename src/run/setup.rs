@@ -49,7 +49,10 @@ use workload::Workload;
 /// lines.
 pub fn system(workload: &Workload, options: &Options, folder: &Folder) -> Result<System, SetupError> {
     let recorder = Recorder::create(folder.history()).map_err(SetupError::Folder)?;
-    record_contract(workload, &*protocol(workload)?, &recorder, false);
+    record_contract(workload, &*protocol(workload)?, &recorder, |declared| {
+        declared.simulated = options.simulation.is_some();
+        declared.premises = workload.requests.iter().filter_map(|request| request.declared()).collect();
+    });
     recorder.nemesis(None, &Event::Phase(Phase::Setup));
     let mut notes = Vec::new();
     let machines = match workload.cluster.host_network {
@@ -309,12 +312,12 @@ fn protocol(workload: &Workload) -> Result<Arc<Protocol>, SetupError> {
     }
 }
 
-/// `is_crash_state`: as in [`Declared`].
+/// `add`: declares what does not follow from the workload alone.
 pub(super) fn record_contract(
     workload: &Workload,
     protocol: &Protocol,
     recorder: &Recorder,
-    is_crash_state: bool,
+    add: impl FnOnce(&mut Declared),
 ) {
     let contract = Contract {
         nodes: workload.roster.replicas().to_vec(),
@@ -355,13 +358,10 @@ pub(super) fn record_contract(
     declared.goals =
         workload.client.maelstrom.as_ref().map(|spec| spec.goals).filter(|it| *it != Default::default());
     declared.maelstrom = workload.client.maelstrom.as_ref().map(|spec| spec.dialect.name().to_owned());
-    declared.crash_state = is_crash_state;
+    add(&mut declared);
     declared.ran_already = !workload.offer().has(Capability::Processes);
     declared.reads_to_the_end = true;
     declared.messages = workload.load.messages;
-    if !is_crash_state {
-        declared.premises = workload.requests.iter().filter_map(|request| request.declared()).collect();
-    }
     declared.from_flags = workload.is_from_flags;
     declared.client_program = protocol.is_program();
     declared.checkers.clone_from(&workload.checkers);

@@ -6,6 +6,7 @@ use std::os::unix::process::CommandExt as _;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
 use std::sync::OnceLock;
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, Instant, SystemTime};
 
 use tempfile::TempDir;
@@ -28,6 +29,9 @@ const SWEEP: &str =
 pub struct Trials {
     /// Further flags of `harness run`.
     pub flags: Vec<String>,
+    pub are_simulated: bool,
+    /// The number of simulated trials so far. Each has another order of threads, or a second one would tell nothing new.
+    orders: AtomicU64,
     jobs: Option<usize>,
     host: HostWatch,
     obstacle: OnceLock<String>,
@@ -82,7 +86,17 @@ impl Trials {
         let sweeper = sweeper.stdin(Stdio::piped()).stdout(Stdio::null()).stderr(Stdio::null()).spawn()?;
         let host = HostWatch::start(scratch.path());
         let (obstacle, results) = (OnceLock::new(), results.to_owned());
-        Ok(Trials { flags: Vec::new(), jobs, host, obstacle, results, scratch, _sweeper: Sweeper(sweeper) })
+        Ok(Trials {
+            flags: Vec::new(),
+            are_simulated: false,
+            orders: AtomicU64::new(0),
+            jobs,
+            host,
+            obstacle,
+            results,
+            scratch,
+            _sweeper: Sweeper(sweeper),
+        })
     }
 
     /// A folder that is removed in the end, also if this process is killed.
@@ -107,6 +121,16 @@ impl Trials {
 
     /// How many trials of `workload` may run at once. Those that would share a folder or a port run one after another.
     pub fn capacity(&self, workload: &PlainWorkload) -> Capacity<'_> {
+        match self.capacity_in_real_time(workload) {
+            // Each keeps a core busy, and none is harmed by a busy machine.
+            capacity if self.are_simulated && capacity.by_load.is_some() => {
+                Capacity::fixed(runner::default_jobs())
+            }
+            capacity => capacity,
+        }
+    }
+
+    pub fn capacity_in_real_time(&self, workload: &PlainWorkload) -> Capacity<'_> {
         let cluster = |key: &str| workload.settings.get("cluster").and_then(|cluster| cluster.get(key));
         let has_fixed_ports = cluster("port").is_some_and(|port| port.as_integer() != Some(0));
         let is_on_host = cluster("host-network").and_then(toml::Value::as_bool) == Some(true);
@@ -126,13 +150,25 @@ impl Trials {
 
     /// Runs `workload`, whose paths must be [absolute](super::source::portable).
     pub fn run(&self, workload: &PlainWorkload, until: Until<'_>, stop: Stop<'_>) -> Trial {
+        let order = self.are_simulated.then(|| self.orders.fetch_add(1, Ordering::Relaxed) + 1);
+        self.run_in(order, workload, until, stop)
+    }
+
+    /// The same in this `order` of simulated threads; `None`: in real time.
+    pub fn run_in(
+        &self,
+        order: Option<u64>,
+        workload: &PlainWorkload,
+        until: Until<'_>,
+        stop: Stop<'_>,
+    ) -> Trial {
         let (began, period) = (Instant::now(), self.host.begin());
         let own = tempfile::Builder::new().prefix("").rand_bytes(4).tempdir_in(self.scratch.path());
         let own = self.written(own);
         let results = match &own {
-            Ok(own) => {
-                self.written(self.perform(workload, until, own.path(), stop)).map_err(|it| it.to_string())
-            }
+            Ok(own) => self
+                .written(self.perform(order, workload, until, own.path(), stop))
+                .map_err(|it| it.to_string()),
             Err(error) => Err(error.to_string()),
         };
         // Removing the trial's folder makes room again, so this cannot wait.
@@ -143,11 +179,17 @@ impl Trials {
             // The error is remembered.
             let _ = self.written::<()>(Err(io::ErrorKind::StorageFull.into()));
         }
-        Trial { results, overload: period.end().overload, took: began.elapsed(), own: own.ok() }
+        Trial {
+            results,
+            overload: period.end().overload.filter(|_| order.is_none()),
+            took: began.elapsed(),
+            own: own.ok(),
+        }
     }
 
     fn perform(
         &self,
+        order: Option<u64>,
         workload: &PlainWorkload,
         until: Until<'_>,
         own: &Path,
@@ -164,7 +206,9 @@ impl Trials {
                 command.args(["--fail-fast", "--awaits", &serde_json::to_string(kind)?])
             }
         };
-        command.args(&self.flags);
+        command
+            .args(&self.flags)
+            .args(order.iter().flat_map(|order| ["--simulate".to_owned(), format!("--order={order}")]));
         // A trial that fails is no failure of the CI job, and does not belong in its summary.
         command.env_remove("GITHUB_ACTIONS").stdout(File::create(&printed)?).stderr(File::create(&said)?);
         // With a limit, one that does not end when it is asked to is killed. Its faults would then stay in a cluster that

@@ -18,6 +18,7 @@ pub enum Capability {
     NamedNodes,
     FixedMembers,
     WholeReplicas,
+    Simulator,
 }
 
 impl Capability {
@@ -35,6 +36,7 @@ impl Capability {
             NamedNodes => "to know which node performs each operation",
             FixedMembers => "all nodes to be replicas throughout",
             WholeReplicas => "each node to hold all keys",
+            Simulator => "to run all programs in one sandbox of its own",
         }
     }
 }
@@ -50,11 +52,11 @@ pub struct Setting {
 }
 
 pub static HOSTS: Setting =
-    Setting { name: "nodes on hosts", key: "cluster.hosts", lacks: &[Messages, Folders, Sandbox] };
+    Setting { name: "nodes on hosts", key: "cluster.hosts", lacks: &[Messages, Folders, Sandbox, Simulator] };
 pub static EXTERNAL: Setting = Setting {
     name: "a cluster that already runs",
     key: "cluster.at",
-    lacks: &[Processes, Restarts, OwnCluster, Links, Messages, Tracer, Sandbox],
+    lacks: &[Processes, Restarts, OwnCluster, Links, Messages, Tracer, Sandbox, Simulator],
 };
 pub static FAILOVER: Setting = Setting {
     name: "a client program that chooses the node by itself",
@@ -68,7 +70,12 @@ pub static MEMBERS: Setting = Setting {
 };
 pub static SHARDS: Setting =
     Setting { name: "a cluster of shards", key: "group.shard", lacks: &[WholeReplicas, FixedMembers] };
-pub static SETTINGS: [&Setting; 5] = [&HOSTS, &EXTERNAL, &FAILOVER, &MEMBERS, &SHARDS];
+pub static IMAGES: Setting = Setting { name: "nodes in images", key: "cluster.image", lacks: &[Simulator] };
+pub static HOST_NETWORK: Setting =
+    Setting { name: "nodes on this machine's network", key: "cluster.host-network", lacks: &[Simulator] };
+pub static ISOLATED: Setting = Setting { name: "isolated nodes", key: "isolation", lacks: &[Simulator] };
+pub static SETTINGS: [&Setting; 8] =
+    [&HOSTS, &EXTERNAL, &FAILOVER, &MEMBERS, &SHARDS, &IMAGES, &HOST_NETWORK, &ISOLATED];
 
 impl Setting {
     /// The first of `needs` that it lacks.

@@ -48,6 +48,7 @@ pub struct Run<'h> {
     pub setup: Setup,
     /// Whether it is one state of `harness crash`: a single node, which was read and written once more after its recovery.
     pub is_crash_state: bool,
+    pub is_simulated: bool,
     /// What its backend offered.
     pub backend: Offer,
     /// Why a violation may be the doing of the harness or of its hosts.
@@ -110,6 +111,7 @@ impl<'h> Run<'h> {
             // The lab goes on after an ending.
             ending: observed.ending.as_ref().filter(|_| done_ns < u64::MAX),
             is_crash_state: observed.declared.crash_state,
+            is_simulated: observed.declared.simulated,
             backend: Offer::default().with(&EXTERNAL, observed.declared.ran_already),
             doubt: observed.doubt.as_deref(),
             cut_short: observed.cut_short.as_deref(),
@@ -152,6 +154,7 @@ impl<'h> Run<'h> {
             shards: &[],
             setup: Setup::default(),
             is_crash_state: false,
+            is_simulated: false,
             backend: Offer::default(),
             doubt: None,
             cut_short: None,

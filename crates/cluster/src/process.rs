@@ -13,7 +13,7 @@ pub(crate) type Pid = libc::pid_t;
 /// Environment variable with the run's mark: identifies processes that left their group, session and parent.
 pub(crate) const RUN_VARIABLE: &str = "HARNESS_RUN";
 /// Environment variable with the node's id.
-pub(crate) const NODE_VARIABLE: &str = "HARNESS_NODE";
+pub const NODE_VARIABLE: &str = "HARNESS_NODE";
 
 /// One row of the process table.
 #[derive(Clone, Debug, PartialEq, Eq)]

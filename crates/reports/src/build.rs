@@ -57,6 +57,9 @@ impl Results {
         let load = load::row(history, &client_ops, &facts);
         let fsync_tested = machines::is_fsync_tested(history, &faults);
         let mut notes: Vec<String> = checks::right_stops(run).into_iter().map(|stop| stop.sentence).collect();
+        if run.is_simulated && conclusion.verdict == Verdict::Valid {
+            notes.insert(0, super::results::SIMULATED.to_owned());
+        }
         notes.extend(machines::disk_model(run));
         notes.extend(machines::notes(history));
         notes.extend(machines::versions(run).into_iter().chain(machines::members(history)));
@@ -109,6 +112,7 @@ impl Results {
                 .collect(),
             power,
             fsync_tested,
+            simulated: run.is_simulated,
             ran_already: !run.backend.has(checks::Capability::Processes),
             suspended_ms: run.suspended_ms(),
             bypasses,

@@ -26,6 +26,9 @@ use loads::Replica;
 /// The schema version written and read by this build.
 pub const SCHEMA: u64 = 1;
 
+/// What must be said wherever simulated runs have found nothing.
+pub const SIMULATED: &str = "time was simulated, so data races and slow code were not tested";
+
 /// The results of one run, as in `results.json` and the output of `--json`.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Results {
@@ -101,6 +104,9 @@ pub struct Results {
     /// Whether the harness did not start the nodes.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub ran_already: bool,
+    /// Whether the run's time was simulated.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub simulated: bool,
     /// How long the harness stood still, because it was stopped or its machine slept, ms.
     #[serde(default, skip_serializing_if = "is_zero")]
     pub suspended_ms: u64,

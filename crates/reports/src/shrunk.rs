@@ -30,6 +30,9 @@ pub struct Shrinking {
     pub searched: Runs,
     /// Its runs after it was chosen.
     pub measured: Runs,
+    /// Its runs in real time, if all others were simulated.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub in_real_time: Option<Runs>,
     /// The number of all runs.
     pub runs: u32,
     /// How many of them did not count, as the machine was overloaded.
@@ -90,7 +93,8 @@ pub fn command(results: &Results) -> Option<String> {
     let is_violated = results.failing_checks().any(|check| !check.violations.is_empty());
     let can_return = results.verdict == Verdict::Invalid && is_violated && !results.rerun.is_empty();
     let folder = results.folder.as_ref().filter(|_| can_return)?;
-    Some(format!("harness shrink {}", shell_words::quote(folder)))
+    let time = if results.simulated { " --simulate" } else { "" };
+    Some(format!("harness shrink {}{time}", shell_words::quote(folder)))
 }
 
 /// What that command is for.
@@ -215,6 +219,13 @@ impl Shrinking {
             0 => format!("failed in {} of the search, and was not measured afresh", self.searched),
             _ => format!("fails in {}", self.measured),
         });
+        if let Some((real, rate)) = self.in_real_time.zip(parts.last_mut()) {
+            rate.push_str(" in simulated time");
+            parts.push(match real.all() {
+                0 => "not measured in real time".to_owned(),
+                _ => format!("fails in {real} in real time"),
+            });
+        }
         parts
     }
 
@@ -258,6 +269,7 @@ mod tests {
             after: extent,
             kept: needs.iter().map(fault).collect(),
             rounds: 1,
+            in_real_time: None,
             removed: vec![String::new(); 23 - needs.len()],
             searched: Runs { failed: 3, ..Runs::default() },
             measured: Runs { failed: 9, passed: 1, undecided: 0 },

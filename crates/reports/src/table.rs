@@ -569,6 +569,10 @@ fn end(results: &Results, key: Option<&str>, style: &Style, more: bool) -> Strin
         }
         if results.checks.iter().any(|check| !check.violations.is_empty()) {
             out.push_str(&style.advice("To see the proof in pictures", &format!("{folder}/report.html")));
+            if results.simulated {
+                let replay = format!("harness replay {quoted} --stop-at violation");
+                out.push_str(&style.advice("To debug the nodes at that moment", &replay));
+            }
         } else {
             let _ = writeln!(out, "All files of the run are in {}", style.text(folder));
         }

@@ -31,6 +31,6 @@ mod linux;
 #[cfg(not(all(target_os = "linux", target_arch = "x86_64")))]
 pub use elsewhere::{Tracer, enter, probe};
 #[cfg(all(target_os = "linux", target_arch = "x86_64"))]
-pub use linux::{Tracer, enter, probe};
+pub use linux::{Tracer, enter, probe, ptrace};
 pub use outcome::{Counts, Loss, LostFile, LostName};
 pub use settings::{Disk, FileSystem, Point, Skew, Traced};

@@ -3,7 +3,7 @@
 use crate::fault::when::When;
 use crate::fault::{Demand, ScheduledFault, kinds};
 use crate::{ClusterSpec, PlainWorkload, Workload};
-use checks::offer::{EXTERNAL, FAILOVER, HOSTS, MEMBERS, SHARDS};
+use checks::offer::{EXTERNAL, FAILOVER, HOST_NETWORK, HOSTS, IMAGES, MEMBERS, SHARDS};
 use checks::{Capability, Offer};
 use histories::history::Maintenance;
 
@@ -34,6 +34,8 @@ impl Workload {
             .with(&FAILOVER, self.client.program.as_ref().is_some_and(|program| program.failover))
             .with(&MEMBERS, changes || self.roster.first_members().len() < self.roster.len())
             .with(&SHARDS, self.groups.iter().any(|group| group.is_shard))
+            .with(&IMAGES, self.containers().next().is_some())
+            .with(&HOST_NETWORK, self.cluster.host_network)
     }
 
     /// Whether each node is to get a network of its own.

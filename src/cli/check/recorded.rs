@@ -79,6 +79,9 @@ pub(super) fn on_history(
     if history.sent.is_none() && !history.lives.is_empty() && history.contract.nodes.len() > 1 {
         notes.push(WITHOUT_MESSAGES.to_owned());
     }
+    if results.simulated && results.verdict == checks::Verdict::Valid {
+        notes.push(reports::results::SIMULATED.to_owned());
+    }
     for note in &notes {
         judged.text.push_str(&format!("\n{}\n", style.wrap(&format!("note: {note}"), 2)));
     }

@@ -7,6 +7,7 @@ use clap::Args;
 use super::part::{Part, part};
 use crate::cli::isolation::IsolationArgs;
 use crate::cli::overrides::OverrideArgs;
+use crate::cli::simulate::SimulateArgs;
 use checks::early::Awaited;
 
 /// The default folder for results.
@@ -46,6 +47,11 @@ pub struct RunArgs {
     pub verbose: bool,
     #[command(flatten)]
     pub isolation: IsolationArgs,
+    #[command(flatten)]
+    pub time: SimulateArgs,
+    /// For the trials of a search: another order of threads, with the same operations and faults.
+    #[arg(long, hide = true, default_value_t = 0)]
+    pub order: u64,
     /// End a run at its first violation, and stop after the first run that is not valid
     #[arg(long)]
     pub fail_fast: bool,

@@ -48,7 +48,9 @@ pub fn main(args: &RunArgs) -> ExitCode {
         return ExitCode::from(EXIT_USAGE);
     }
     let all = || workloads.iter().flat_map(|cells| &cells.list).map(|(_, workload)| workload);
-    if let Err(error) = all().try_for_each(|workload| args.isolation.check(workload)) {
+    if let Err(error) = all().try_for_each(|workload| {
+        args.isolation.check(workload).and(args.time.check(workload.offer(), &args.isolation))
+    }) {
         return fail(error).into();
     }
     let lack = |need| all().any(|workload| !workload.offer().has(need));
@@ -78,7 +80,7 @@ pub fn main(args: &RunArgs) -> ExitCode {
         }
         return run_several(args, files, if is_ordered { 1 } else { jobs });
     };
-    let entered = args.isolation.enter(all().all(Workload::has_networks), args.quiet);
+    let entered = args.isolation.enter(all().all(Workload::has_networks) && !args.time.simulate, args.quiet);
     let code = match entered {
         Ok(options) => series::run(args, cells, &options, row),
         Err(error) => return fail(error).into(),

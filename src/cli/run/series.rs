@@ -76,6 +76,7 @@ fn perform(args: &RunArgs, cells: &Cells, repeat: Repeat, options: &Options) -> 
         rerun: rerun(args, cell, workload),
         cell: cell.clone(),
 
+        simulation: args.time.simulate.then_some(args.order),
         ends_at: args.fail_fast.then(|| args.awaits.clone().unwrap_or_default()),
         ..options.clone()
     };
@@ -92,6 +93,7 @@ fn rerun(args: &RunArgs, cell: &[(String, String)], workload: &Workload) -> Stri
         words.extend(["--results".to_owned(), args.results.display().to_string()]);
     }
     words.extend(args.isolation.flags());
+    words.extend(args.time.flag());
     words.extend(["--seed".to_owned(), workload.seed.to_string()]);
     command(words)
 }

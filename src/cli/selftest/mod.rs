@@ -57,6 +57,8 @@ pub struct SelftestArgs {
     pub results: PathBuf,
     #[command(flatten)]
     pub isolation: super::isolation::IsolationArgs,
+    #[command(flatten)]
+    pub time: super::simulate::SimulateArgs,
     /// Print JSON
     #[arg(long, conflicts_with = "markdown")]
     pub json: bool,
@@ -67,6 +69,9 @@ pub struct SelftestArgs {
 
 /// Runs `harness selftest`. Exit codes: 0 if all cases had the expected result, else 1.
 pub fn main(args: &SelftestArgs) -> ExitCode {
+    if let Err(error) = args.time.check(checks::Offer::default(), &args.isolation) {
+        return super::isolation::fail(error).into();
+    }
     let cases = match selected(args) {
         Ok(cases) => cases,
         Err(message) => {
@@ -219,7 +224,8 @@ fn run_one(
         .args(case.settings().iter().flat_map(|setting| ["--set", setting]))
         .args(["--seed", &seed.to_string(), "--json", "--quiet", "--results"])
         .arg(args.results.join(bug_name(case)))
-        .args(args.isolation.all_flags());
+        .args(args.isolation.all_flags())
+        .args(args.time.flag());
     let mut said = Vec::new();
     let (ended, printed) = process::output(&mut command, stop, |line| said.push(line.to_owned()))
         .map_err(|error| error.to_string())?;

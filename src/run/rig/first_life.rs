@@ -58,7 +58,9 @@ impl Rig<'_> {
         let offset = self.begin((Files::default(), originals), PAUSE, Box::new(fails))?;
         let shared = Arc::clone(&self.system.shared);
         shared.targets.recall(self.workload.load.kind, &[]);
-        setup::record_contract(self.workload, shared.targets.protocol(), &shared.recorder, true);
+        setup::record_contract(self.workload, shared.targets.protocol(), &shared.recorder, |declared| {
+            declared.crash_state = true
+        });
         self.phase(Phase::Setup);
         operator::check_needs(&shared, self.workload)
             .map_err(|failure| sentence(SetupError::System(failure)))?;

@@ -216,11 +216,7 @@ impl<'a> Rig<'a> {
 
     fn judge_in(&self, folder: &Folder, history: &str) -> io::Result<(RunRecord, Results)> {
         std::fs::write(folder.history(), history)?;
-        let load = Some(self.shared().targets.live().stats(0.0, Duration::ZERO));
-        let outcome = Outcome {
-            load: load.map(|load| clients::load::LoadStats { nodes: Vec::new(), skipped_slots: 0, ..load }),
-            ..Outcome::default()
-        };
+        let outcome = Outcome { load: Some(Default::default()), ..Outcome::default() };
         Ok(conclude::check(
             (self.workload, self.options, folder),
             (SystemTime::now(), Instant::now()),

@@ -77,7 +77,12 @@ pub fn hunt(
     let deadline = Instant::now() + options.time;
     let stop: Stop<'_> = &|| is_interrupted() || trials.obstacle().is_some();
     let (journal, lines) = Journal::open(&options.out)?;
-    let summary = Summary { workload: subject.name.clone(), seed: subject.seed, ..Summary::default() };
+    let summary = Summary {
+        workload: subject.name.clone(),
+        seed: subject.seed,
+        simulated: trials.are_simulated,
+        ..Summary::default()
+    };
     let mut hunt = Hunt {
         subject,
         options,

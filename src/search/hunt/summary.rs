@@ -127,6 +127,8 @@ pub struct Crashes {
 pub struct Summary {
     pub workload: String,
     pub seed: u64,
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub simulated: bool,
     pub findings: Vec<Finding>,
     /// Findings of an earlier hunt whose workloads did not fail again.
     pub gone: Vec<Finding>,
@@ -177,6 +179,8 @@ impl Summary {
                     .iter()
                     .map(|folder| format!("  evidence: harness report {}", folder.display())),
             );
+            let replayable = finding.results.iter().filter(|_| self.simulated);
+            lines.extend(replayable.map(|folder| format!("  exactly:  harness replay {}", folder.display())));
             lines.push(String::new());
         }
         for Finding { kind, workload, .. } in &self.gone {
@@ -204,6 +208,7 @@ impl Summary {
             }
         }
         lines.push(format!("runs     {runs}"));
+        lines.extend(self.simulated.then(|| format!("         {}", reports::results::SIMULATED)));
         lines.extend(why.iter().map(|why| format!("         the last without a verdict: {why}")));
         let checks: Vec<String> = checks.iter().map(|(check, runs)| format!("{check} in {runs}")).collect();
         lines.extend((!checks.is_empty()).then(|| format!("decided  {}", checks.join(", "))));

@@ -29,6 +29,9 @@ use workload::PlainWorkload;
 const HEARTBEAT: Duration = Duration::from_secs(30);
 /// If this many runs have ended and all were broken, more would be too.
 const MOST_BROKEN: u32 = 8;
+/// The share of its time that a simulated search leaves for runs in real time. A replay is of one build only, so the workload is what
+/// goes into CI.
+const REAL_SHARE: f64 = 0.2;
 
 /// The result of shrinking.
 #[derive(Debug)]
@@ -61,8 +64,11 @@ pub fn shrink(
     board: &Board,
     on_better: &mut dyn FnMut(&Shrunk),
 ) -> Shrunk {
+    let (end, left) = (deadline, deadline.saturating_duration_since(Instant::now()));
+    let deadline = if trials.are_simulated { end - left.mul_f64(REAL_SHARE) } else { end };
     let mut shrinker = Shrinker {
         failure,
+        in_real_time: trials.are_simulated.then(Tally::default),
         search: Search::new(failure.clues()),
         began: Instant::now(),
         deadline,
@@ -92,6 +98,23 @@ pub fn shrink(
         (trial.results.is_ok() || !is_stopped()).then_some(trial)
     });
     let run = shrinker.search.result().and_then(|plan| shrinker.failed.remove(plan));
+    if trials.are_simulated && run.is_some() {
+        board.say("measuring how often the result fails in real time");
+        let (workload, is_over) = (shrinker.so_far().workload, || stop() || Instant::now() >= end);
+        let perform = |_: &u32| trials.run_in(None, &workload, Until::Violation(&failure.kind), &is_over);
+        runner::run_all(
+            0..MEASURED,
+            trials.capacity_in_real_time(&workload),
+            &is_over,
+            perform,
+            |_, trial| {
+                let counts = trial.overload.is_none() || failure.kind.is_timeless();
+                if let (Ok(results), Some(tally)) = (&trial.results, &mut shrinker.in_real_time) {
+                    tally.add(if counts { judge(&failure.kind, results) } else { Outcome::Unclear });
+                }
+            },
+        );
+    }
     Shrunk { run, ..shrinker.so_far() }
 }
 
@@ -106,6 +129,8 @@ struct Job {
 struct Shrinker<'a> {
     failure: &'a Failure,
     search: Search,
+    /// `None`: the search itself is in real time.
+    in_real_time: Option<Tally>,
     began: Instant,
     deadline: Instant,
     board: &'a Board,
@@ -298,6 +323,7 @@ impl Shrinker<'_> {
             removed: removed.map(|(_, fault)| fault.label.clone()).collect(),
             searched: runs(self.search.tally(plan).proved()),
             measured: runs(self.search.fresh(plan)),
+            in_real_time: self.in_real_time.map(runs),
             runs: self.runs,
             overloaded: self.overloaded,
             others: self.others.iter().map(ViolationKind::to_string).collect(),

@@ -141,6 +141,10 @@ pub struct Declared {
     #[doc(hidden)]
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub ran_already: bool,
+    /// Whether its time was simulated.
+    #[doc(hidden)]
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub simulated: bool,
     /// Whether the run was to end with final operations at each node, whatever its load.
     #[doc(hidden)]
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]

@@ -24,7 +24,7 @@ pub use namespace::Namespace;
 #[cfg(target_os = "linux")]
 pub use namespace::{enter_entirely, enter_user_namespace, give_up_rights};
 #[cfg(target_os = "linux")]
-pub use netlink::loopback_up;
+pub use netlink::{hasten_routes, loopback_up};
 
 /// An address in a certain network.
 #[derive(Clone, Debug)]

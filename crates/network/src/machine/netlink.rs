@@ -13,6 +13,7 @@ use nix::sys::socket::{AddressFamily, MsgFlags, SockFlag, SockProtocol, SockType
 const NEW_LINK: u16 = 16;
 const NEW_ADDRESS: u16 = 20;
 const NEW_ROUTE: u16 = 24;
+const GET_ROUTE: u16 = 26;
 const LINK_ADDRESS: u16 = 1;
 const LINK_NAME: u16 = 3;
 const LINK_MTU: u16 = 4;
@@ -24,6 +25,12 @@ const VETH_PEER: u16 = 1;
 const ADDRESS: u16 = 1;
 const LOCAL: u16 = 2;
 const ROUTE_DEVICE: u16 = 4;
+const ROUTE_METRICS: u16 = 8;
+const FIRST_CONGESTION_WINDOW: u16 = 11;
+const FIRST_RECEIVE_WINDOW: u16 = 14;
+const QUICK_ACK: u16 = 15;
+const REQUEST_DUMP: u16 = 0x1 | 0x300;
+const REPLACE: u16 = 0x100;
 const REQUEST_ACK: u16 = 0x1 | 0x4;
 const CREATE: u16 = 0x400;
 const APPEND: u16 = 0x800;
@@ -39,6 +46,32 @@ pub(super) const AROUND: &CStr = c"peers";
 /// Brings up the loopback device, which is down in a new namespace.
 pub fn loopback_up() -> io::Result<()> {
     Netlink::open()?.up(c"lo").map(drop)
+}
+
+/// Has TCP acknowledge at once and begin with large windows on all IPv4 routes, so that no data waits for a timer of the kernel.
+pub fn hasten_routes() -> io::Result<()> {
+    let (mut netlink, mut metrics, mut routes) = (Netlink::open()?, Vec::new(), Vec::new());
+    for (kind, value) in [(QUICK_ACK, 1_u32), (FIRST_CONGESTION_WINDOW, 1000), (FIRST_RECEIVE_WINDOW, 1000)] {
+        attribute(&mut metrics, kind, &value.to_ne_bytes());
+    }
+    netlink.send(GET_ROUTE, REQUEST_DUMP, &[&[libc::AF_INET as u8], &[0; 11][..]].concat())?;
+    let mut buffer = vec![0; 1 << 15];
+    while let Ok(length) = recv(netlink.0.as_raw_fd(), &mut buffer, MsgFlags::MSG_DONTWAIT) {
+        routes.extend_from_slice(&buffer[..length]);
+    }
+    let mut rest = &routes[..];
+    while let [a, b, c, d, e, f, ..] = *rest
+        && u16::from_ne_bytes([e, f]) == NEW_ROUTE
+    {
+        let (message, others) = rest.split_at(u32::from_ne_bytes([a, b, c, d]) as usize);
+        let mut route = message[16..].to_vec();
+        // The flags of struct rtmsg are only reported.
+        route[8..12].fill(0);
+        attribute(&mut route, ROUTE_METRICS, &metrics);
+        netlink.request(NEW_ROUTE, REQUEST_ACK | REPLACE, &route)?;
+        rest = others;
+    }
+    Ok(())
 }
 
 pub(super) struct Netlink(OwnedFd);
@@ -99,7 +132,7 @@ impl Netlink {
         self.request(NEW_ROUTE, REQUEST_ACK | CREATE, &message)
     }
 
-    fn request(&mut self, kind: u16, flags: u16, payload: &[u8]) -> io::Result<()> {
+    fn send(&mut self, kind: u16, flags: u16, payload: &[u8]) -> io::Result<()> {
         let mut message = Vec::new();
         message.extend((16 + payload.len() as u32).to_ne_bytes());
         message.extend(kind.to_ne_bytes());
@@ -107,6 +140,11 @@ impl Netlink {
         message.extend([0; 8]);
         message.extend(payload);
         send(self.0.as_raw_fd(), &message, MsgFlags::empty())?;
+        Ok(())
+    }
+
+    fn request(&mut self, kind: u16, flags: u16, payload: &[u8]) -> io::Result<()> {
+        self.send(kind, flags, payload)?;
         let mut answer = [0; 4096];
         let length = recv(self.0.as_raw_fd(), &mut answer, MsgFlags::empty())?;
         let word = |at: usize| answer.get(at..at + 4)?.try_into().ok().map(i32::from_ne_bytes);

@@ -67,7 +67,7 @@ impl Door {
             Err(error) if error.kind() == io::ErrorKind::WouldBlock => return Visit::NotYet,
             Ok(None) | Err(_) => return Visit::Over,
         };
-        let error = tid.seize().err().map(|error| error.raw_os_error().unwrap_or(libc::EPERM));
+        let error = tid.seize(0).err().map(|error| error.raw_os_error().unwrap_or(libc::EPERM));
         let answer = [error.unwrap_or(0) as u8];
         // SAFETY: the buffer has the stated length.
         unsafe { libc::send(self.0.as_raw_fd(), answer.as_ptr().cast(), 1, libc::MSG_NOSIGNAL) };

@@ -21,7 +21,7 @@ pub(super) const SYS_FUTEX_WAIT: c_long = 455;
 
 /// A condition on the argument with some index. All but `NotNull` look at its lower half.
 #[derive(Clone, Copy)]
-enum If {
+pub enum If {
     AnyBit(u32, i32),
     NoBit(u32, i32),
     Is(u32, i32),
@@ -102,51 +102,58 @@ const CLOCK: &[Rule] = &[
 
 const HIDES_MEMORY: Rule = (libc::SYS_prctl, &[If::Is(0, libc::PR_SET_DUMPABLE), If::Is(1, 0)]);
 
-/// Installs the filter in the calling thread, without allocating.
 pub(super) fn install(what: Traced) -> io::Result<()> {
-    let mut program = Program::of(what);
-    let program = libc::sock_fprog { len: program.length as u16, filter: program.code.as_mut_ptr() };
-    // Without SPEC_ALLOW older kernels slow the node down.
-    let (mode, flags) = (c_long::from(libc::SECCOMP_SET_MODE_FILTER), libc::SECCOMP_FILTER_FLAG_SPEC_ALLOW);
-    // SAFETY: `program` points to instructions that outlive the call.
-    let attempt = || checked(unsafe { libc::syscall(libc::SYS_seccomp, mode, flags, &raw const program) });
-    match attempt() {
-        Err(error) if error.raw_os_error() == Some(libc::EACCES) => {
-            // SAFETY: all arguments are numbers.
-            checked(unsafe { libc::prctl(libc::PR_SET_NO_NEW_PRIVS, 1_u64, 0_u64, 0_u64, 0_u64) })?;
-            attempt().map(drop)
-        }
-        result => result.map(drop),
+    // Another ABI has other numbers, so its syncs would be missed.
+    let refuse = libc::SECCOMP_RET_ERRNO | libc::ENOSYS as u32;
+    let mut filter = Filter::new(if what.disk { refuse } else { libc::SECCOMP_RET_ALLOW });
+    let (disk, clock) = (DISK.iter().filter(|_| what.disk), CLOCK.iter().filter(|_| what.clock));
+    for rule in disk.chain(clock).chain(&[(libc::SYS_io_uring_setup, &[] as &[If])]) {
+        filter.rule(*rule, libc::SECCOMP_RET_TRACE);
     }
+    // The error number 0 is success.
+    filter.rule(HIDES_MEMORY, libc::SECCOMP_RET_ERRNO);
+    filter.install()
 }
 
-/// Classic BPF. Jumps count the instructions that they skip.
-struct Program {
+/// Classic BPF, built without allocating. Jumps count the instructions that they skip.
+pub struct Filter {
     code: [sock_filter; 384],
     length: usize,
 }
 
-impl Program {
-    fn of(what: Traced) -> Self {
-        let mut program = Self { code: [sock_filter { code: 0, jt: 0, jf: 0, k: 0 }; 384], length: 0 };
-        // Another ABI has other numbers, so its syncs would be missed.
-        let refuse = libc::SECCOMP_RET_ERRNO | libc::ENOSYS as u32;
-        program.load(ARCHITECTURE);
-        program.jump(BPF_JEQ, NATIVE, 0, 2);
-        program.load(NUMBER);
-        program.jump(BPF_JGE, X32, 0, 1);
-        program.end(if what.disk { refuse } else { libc::SECCOMP_RET_ALLOW });
-        let (disk, clock) = (DISK.iter().filter(|_| what.disk), CLOCK.iter().filter(|_| what.clock));
-        for rule in disk.chain(clock).chain(&[(libc::SYS_io_uring_setup, &[] as &[If])]) {
-            program.rule(*rule, libc::SECCOMP_RET_TRACE);
-        }
-        // The error number 0 is success.
-        program.rule(HIDES_MEMORY, libc::SECCOMP_RET_ERRNO);
-        program.end(libc::SECCOMP_RET_ALLOW);
-        program
+impl Filter {
+    /// `foreign` is the verdict on the calls of other ABIs.
+    pub fn new(foreign: u32) -> Self {
+        let mut filter = Self { code: [sock_filter { code: 0, jt: 0, jf: 0, k: 0 }; 384], length: 0 };
+        filter.load(ARCHITECTURE);
+        filter.jump(BPF_JEQ, NATIVE, 0, 2);
+        filter.load(NUMBER);
+        filter.jump(BPF_JGE, X32, 0, 1);
+        filter.end(foreign);
+        filter
     }
 
-    fn rule(&mut self, (number, conditions): Rule, verdict: u32) {
+    /// Installs it in the calling thread. Calls without a rule are allowed.
+    pub fn install(mut self) -> io::Result<()> {
+        self.end(libc::SECCOMP_RET_ALLOW);
+        let program = libc::sock_fprog { len: self.length as u16, filter: self.code.as_mut_ptr() };
+        // Without SPEC_ALLOW older kernels slow the node down.
+        let (mode, flags) =
+            (c_long::from(libc::SECCOMP_SET_MODE_FILTER), libc::SECCOMP_FILTER_FLAG_SPEC_ALLOW);
+        // SAFETY: `program` points to instructions that outlive the call.
+        let attempt =
+            || checked(unsafe { libc::syscall(libc::SYS_seccomp, mode, flags, &raw const program) });
+        match attempt() {
+            Err(error) if error.raw_os_error() == Some(libc::EACCES) => {
+                // SAFETY: all arguments are numbers.
+                checked(unsafe { libc::prctl(libc::PR_SET_NO_NEW_PRIVS, 1_u64, 0_u64, 0_u64, 0_u64) })?;
+                attempt().map(drop)
+            }
+            result => result.map(drop),
+        }
+    }
+
+    pub fn rule(&mut self, (number, conditions): Rule, verdict: u32) {
         let length = |condition: &If| if matches!(condition, If::NotNull(_)) { 4 } else { 2 };
         // The distance to the next rule.
         let mut rest: u8 = conditions.iter().map(length).sum::<u8>() + 1;

@@ -147,7 +147,7 @@ impl Supervisor {
             }
             Event::Exec => {
                 // If another thread called exec, the first one has vanished without a report.
-                if let Some(former) = tid.former().filter(|former| *former != tid) {
+                if let Some(former) = tid.subject().filter(|former| *former != tid) {
                     self.on_end(former);
                     self.drive.on_end(tid);
                     self.recorder.iter_mut().for_each(|recorder| recorder.on_end(tid));

@@ -13,12 +13,12 @@ use super::system::{checked, uninterrupted};
 const PAGE: u64 = 4096;
 
 /// A thread, by its id in the tracer's pid namespace.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub(super) struct Tid(pub(super) libc::pid_t);
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub struct Tid(pub libc::pid_t);
 
 /// Why a wait has returned.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Event {
+pub enum Event {
     Ended,
     /// The filter has stopped it before a system call.
     Call,
@@ -34,18 +34,29 @@ pub(super) enum Event {
 }
 
 /// A system call that has not begun yet.
-pub(super) struct Call {
-    pub(super) tid: Tid,
-    pub(super) number: c_long,
-    pub(super) arguments: [u64; 6],
+#[derive(Clone, Copy)]
+pub struct Call {
+    pub tid: Tid,
+    pub number: c_long,
+    pub arguments: [u64; 6],
     /// The address of the instruction after the call.
-    pub(super) origin: u64,
-    pub(super) stack: u64,
+    pub origin: u64,
+    pub stack: u64,
+}
+
+impl Call {
+    /// Puts `words` on the unused part of the thread's stack, for this call, and returns their address.
+    pub fn scratch(&self, words: &[u64]) -> Option<u64> {
+        /// A function may use so many bytes below its stack pointer (System V ABI).
+        const RED_ZONE: u64 = 128;
+        let address = self.stack.checked_sub(RED_ZONE + size_of_val(words) as u64)? & !15;
+        self.tid.write_words(address, words).map(|()| address)
+    }
 }
 
 /// What becomes of a [`Call`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Answer {
+pub enum Answer {
     /// The kernel carries it out.
     Run,
     /// The same, and the thread stops again with [`Event::Return`].
@@ -59,7 +70,7 @@ pub(super) enum Answer {
 }
 
 /// Waits for a tracee or child of this thread. `None` if there is none, or with `WNOHANG` if none has anything to report.
-pub(super) fn wait(flags: c_int) -> Option<(Tid, Event)> {
+pub fn wait(flags: c_int) -> Option<(Tid, Event)> {
     let mut status = 0;
     // SAFETY: `status` outlives the call.
     let tid = uninterrupted(|| unsafe { libc::waitpid(-1, &raw mut status, flags | libc::__WNOTHREAD) });
@@ -79,7 +90,7 @@ pub(super) fn wait(flags: c_int) -> Option<(Tid, Event)> {
 impl Tid {
     /// # Safety
     /// If the request writes to `data`, that is the address of enough memory.
-    unsafe fn request(self, request: impl Into<c_long>, address: usize, data: u64) -> io::Result<()> {
+    pub unsafe fn request(self, request: impl Into<c_long>, address: usize, data: u64) -> io::Result<()> {
         // SAFETY: the caller's promise.
         checked(unsafe {
             libc::syscall(libc::SYS_ptrace, request.into(), c_long::from(self.0), address, data)
@@ -88,8 +99,9 @@ impl Tid {
     }
 
     /// Traces it and all that it starts. The kernel kills them when the calling thread ends.
-    pub(super) fn seize(self) -> io::Result<()> {
-        let options = libc::PTRACE_O_EXITKILL
+    pub fn seize(self, further_options: c_int) -> io::Result<()> {
+        let options = further_options
+            | libc::PTRACE_O_EXITKILL
             | libc::PTRACE_O_TRACESECCOMP
             | libc::PTRACE_O_TRACESYSGOOD
             | libc::PTRACE_O_TRACEEXEC
@@ -101,18 +113,18 @@ impl Tid {
     }
 
     /// Lets it go on, and delivers `signal` unless that is 0.
-    pub(super) fn resume(self, signal: c_int) {
+    pub fn resume(self, signal: c_int) {
         // SAFETY: `data` is a number.
         let _ = unsafe { self.request(libc::PTRACE_CONT, 0, signal as u64) };
     }
 
     /// Leaves it paused until SIGCONT.
-    pub(super) fn listen(self) {
+    pub fn listen(self) {
         // SAFETY: `data` is not used.
         let _ = unsafe { self.request(libc::PTRACE_LISTEN, 0, 0) };
     }
 
-    pub(super) fn answer(self, answer: Answer) {
+    pub fn answer(self, answer: Answer) {
         let result = match answer {
             Answer::Hold => return,
             Answer::Run => return self.resume(0),
@@ -124,18 +136,39 @@ impl Tid {
             Answer::Succeed(result) => result,
             Answer::Fail(error) => -i64::from(error),
         };
-        self.set_register(offset_of!(user_regs_struct, orig_rax), u64::MAX);
-        self.set_register(offset_of!(user_regs_struct, rax), result as u64);
+        self.skip(result);
         self.resume(0);
     }
 
+    /// At [`Event::Call`]: the call is not carried out, and returns this.
+    pub fn skip(self, result: i64) {
+        self.set_register(offset_of!(user_regs_struct, orig_rax), u64::MAX);
+        self.set_result(result);
+    }
+
+    pub fn set_result(self, result: i64) {
+        self.set_register(offset_of!(user_regs_struct, rax), result as u64);
+    }
+
+    pub fn set_registers(self, all: &user_regs_struct) {
+        // SAFETY: the kernel only reads them.
+        let _ = unsafe { self.request(libc::PTRACE_SETREGS, 0, std::ptr::from_ref(all) as u64) };
+    }
+
+    /// An entry of its auxiliary vector (getauxval(3)).
+    pub fn auxiliary(self, key: u64) -> Option<u64> {
+        let vector = std::fs::read(self.entry("auxv")).ok()?;
+        let words: Vec<u64> = vector.as_chunks().0.iter().map(|word| u64::from_ne_bytes(*word)).collect();
+        words.as_chunks().0.iter().find_map(|[other, value]| (*other == key).then_some(*value))
+    }
+
     /// Sends a signal to its process.
-    pub(super) fn signal(self, signal: c_int) {
+    pub fn signal(self, signal: c_int) {
         // SAFETY: both arguments are numbers. The id is not reused before this thread has waited for it.
         unsafe { libc::kill(self.0, signal) };
     }
 
-    fn registers(self) -> Option<user_regs_struct> {
+    pub fn registers(self) -> Option<user_regs_struct> {
         let mut registers = MaybeUninit::<user_regs_struct>::uninit();
         // SAFETY: the kernel fills in the whole struct if the request succeeds.
         unsafe {
@@ -144,12 +177,12 @@ impl Tid {
         }
     }
 
-    fn set_register(self, offset: usize, value: u64) {
+    pub fn set_register(self, offset: usize, value: u64) {
         // SAFETY: `data` is a number.
         let _ = unsafe { self.request(libc::PTRACE_POKEUSER, offset, value) };
     }
 
-    pub(super) fn set_argument(self, index: usize, value: u64) {
+    pub fn set_argument(self, index: usize, value: u64) {
         let offsets = [
             offset_of!(user_regs_struct, rdi),
             offset_of!(user_regs_struct, rsi),
@@ -162,32 +195,32 @@ impl Tid {
     }
 
     /// Whether it was killed in its stop. It then does not carry out the call at which it had stopped.
-    pub(super) fn is_dying(self) -> bool {
+    pub fn is_dying(self) -> bool {
         self.registers().is_none()
     }
 
     /// At [`Event::Call`].
-    pub(super) fn call(self) -> Option<Call> {
+    pub fn call(self) -> Option<Call> {
         let all = self.registers()?;
         let arguments = [all.rdi, all.rsi, all.rdx, all.r10, all.r8, all.r9];
         Some(Call { tid: self, number: all.orig_rax as c_long, arguments, origin: all.rip, stack: all.rsp })
     }
 
     /// At [`Event::Return`]; negative for an error.
-    pub(super) fn result(self) -> Option<i64> {
+    pub fn result(self) -> Option<i64> {
         self.registers().map(|all| all.rax as i64)
     }
 
-    /// At [`Event::Exec`]: the thread that called exec takes over the id of its process, and had this one before.
-    pub(super) fn former(self) -> Option<Tid> {
-        let mut former = 0_u64;
+    /// After a fork, the new thread. After an exec, the id that the thread had before it took that of its process.
+    pub fn subject(self) -> Option<Tid> {
+        let mut subject = 0_u64;
         // SAFETY: the kernel writes one word.
-        unsafe { self.request(libc::PTRACE_GETEVENTMSG, 0, &raw mut former as u64) }.ok()?;
-        Some(Tid(former as libc::pid_t))
+        unsafe { self.request(libc::PTRACE_GETEVENTMSG, 0, &raw mut subject as u64) }.ok()?;
+        Some(Tid(subject as libc::pid_t))
     }
 
     /// Whether it is the first thread of its process.
-    pub(super) fn is_process(self) -> bool {
+    pub fn is_process(self) -> bool {
         let id = c_long::from(self.0);
         // SAFETY: all arguments are numbers, and signal 0 is not sent.
         let found = checked(unsafe { libc::syscall(libc::SYS_tgkill, id, id, 0_i64) });
@@ -195,7 +228,7 @@ impl Tid {
     }
 
     /// One of its entries in /proc.
-    pub(super) fn entry(self, name: impl std::fmt::Display) -> PathBuf {
+    pub fn entry(self, name: impl std::fmt::Display) -> PathBuf {
         format!("/proc/{}/{name}", self.0).into()
     }
 
@@ -207,12 +240,12 @@ impl Tid {
         (read == into.len() as isize).then_some(())
     }
 
-    pub(super) fn read_bytes(self, address: u64, count: usize) -> Option<Vec<u8>> {
+    pub fn read_bytes(self, address: u64, count: usize) -> Option<Vec<u8>> {
         let mut bytes = vec![0; count];
         self.read(address, &mut bytes).map(|()| bytes)
     }
 
-    pub(super) fn read_words(self, address: u64, count: usize) -> Option<Vec<u64>> {
+    pub fn read_words(self, address: u64, count: usize) -> Option<Vec<u64>> {
         Some(
             self.read_bytes(address, count * 8)?
                 .as_chunks()
@@ -223,18 +256,22 @@ impl Tid {
         )
     }
 
-    pub(super) fn write_words(self, address: u64, words: &[u64]) -> Option<()> {
-        let length = size_of_val(words);
-        let local = libc::iovec { iov_base: words.as_ptr().cast_mut().cast(), iov_len: length };
+    pub fn write_words(self, address: u64, words: &[u64]) -> Option<()> {
+        self.write(address, &Vec::from_iter(words.iter().flat_map(|word| word.to_ne_bytes())))
+    }
+
+    pub fn write(self, address: u64, bytes: &[u8]) -> Option<()> {
+        let length = bytes.len();
+        let local = libc::iovec { iov_base: bytes.as_ptr().cast_mut().cast(), iov_len: length };
         let remote = libc::iovec { iov_base: address as *mut _, iov_len: length };
-        // SAFETY: the kernel only reads `words`.
+        // SAFETY: the kernel only reads `bytes`.
         let written =
             unsafe { libc::process_vm_writev(self.0, &raw const local, 1, &raw const remote, 1, 0) };
         (written == length as isize).then_some(())
     }
 
     /// A path without its final zero. It is read page by page, since the memory may end right after it.
-    pub(super) fn read_path(self, mut address: u64) -> Option<Vec<u8>> {
+    pub fn read_path(self, mut address: u64) -> Option<Vec<u8>> {
         let mut path = Vec::new();
         while path.len() < libc::PATH_MAX as usize {
             let mut part = vec![0; (PAGE - address % PAGE) as usize];

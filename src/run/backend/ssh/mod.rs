@@ -304,7 +304,7 @@ impl Backend for Ssh {
         // A host that fell silent a moment ago is not known as lost yet.
         let asked: Vec<_> = self.places.iter().map(|place| place.session.ask::<()>(Call::Close)).collect();
         asked.into_iter().for_each(|answer| drop(answer.wait()));
-        outcome.lost_host = self.lost();
+        outcome.void = self.lost();
         let silent = self.places.iter().find_map(|place| {
             let silence = Some(place.session.take_longest_silence()).filter(|silence| *silence > SILENT)?;
             Some(format!("{} was silent for {:.1} s", place.host(), silence.as_secs_f64()))

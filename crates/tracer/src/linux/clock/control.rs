@@ -1,7 +1,7 @@
 //! Keeps the stub in each process of a node up to date, answers readings by system call, and translates deadlines.
 
 use std::collections::HashMap;
-use std::fs::{self, File};
+use std::fs::File;
 use std::io;
 use std::os::unix::fs::FileExt as _;
 use std::sync::atomic::{Ordering, fence};
@@ -12,9 +12,6 @@ use super::stub;
 use super::vdso::Vdso;
 use crate::linux::tracee::{Answer, Call, Tid};
 use crate::settings::Skew;
-
-/// A function may use so many bytes below its stack pointer (System V ABI).
-const RED_ZONE: u64 = 128;
 
 /// A process with the stub.
 struct Process {
@@ -112,10 +109,9 @@ impl Clock {
 
     /// The memory of a thread, and the address and content of its vDSO.
     fn open(&self, tid: Tid) -> io::Result<(File, u64, Vec<u8>)> {
-        let vector = fs::read(tid.entry("auxv"))?;
-        let words: Vec<u64> = vector.as_chunks().0.iter().map(|word| u64::from_ne_bytes(*word)).collect();
-        let entry = words.as_chunks().0.iter().find(|[key, _]| *key == libc::AT_SYSINFO_EHDR);
-        let [_, address] = *entry.ok_or_else(|| io::Error::other("a program has no 64-bit vDSO"))?;
+        let address = tid
+            .auxiliary(libc::AT_SYSINFO_EHDR)
+            .ok_or_else(|| io::Error::other("a program has no 64-bit vDSO"))?;
         let memory = File::options().read(true).write(true).open(tid.entry("mem"))?;
         let mut image = vec![0; self.vdso.original.len()];
         memory.read_exact_at(&mut image, address)?;
@@ -195,8 +191,7 @@ impl Clock {
         // A deadline that has passed keeps its distance, since a periodic timer counts from it.
         let time = real.saturating_add(if left > 0 { shift.wait(now, left) } else { left }).max(1);
         (*seconds, *nanoseconds) = ((time / SECOND) as u64, (time % SECOND) as u64);
-        let copy = call.stack.checked_sub(RED_ZONE + 32)? & !15;
-        call.tid.write_words(copy, &words)?;
+        let copy = call.scratch(&words)?;
         call.tid.set_argument(deadline.argument, copy);
         self.replaced.insert(call.tid, (deadline.argument, address));
         Some(Answer::Watch)

@@ -31,3 +31,5 @@ mod stub;
 mod vdso;
 
 pub(super) use control::Clock;
+pub use shift::{MONOTONIC_CLOCKS, WALL_CLOCKS};
+pub use vdso::vdso_functions;

@@ -9,11 +9,11 @@ const MAX_JUMP: i64 = 3_000_000_000 * SECOND;
 pub(super) const RATE_PLACES: u32 = 32;
 
 /// The ids of clocks, as bits.
-pub(super) const WALL_CLOCKS: u32 = 1 << libc::CLOCK_REALTIME
+pub const WALL_CLOCKS: u32 = 1 << libc::CLOCK_REALTIME
     | 1 << libc::CLOCK_REALTIME_COARSE
     | 1 << libc::CLOCK_REALTIME_ALARM
     | 1 << libc::CLOCK_TAI;
-pub(super) const MONOTONIC_CLOCKS: u32 = 1 << libc::CLOCK_MONOTONIC
+pub const MONOTONIC_CLOCKS: u32 = 1 << libc::CLOCK_MONOTONIC
     | 1 << libc::CLOCK_MONOTONIC_RAW
     | 1 << libc::CLOCK_MONOTONIC_COARSE
     | 1 << libc::CLOCK_BOOTTIME

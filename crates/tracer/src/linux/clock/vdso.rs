@@ -1,5 +1,6 @@
 //! Makes a vDSO with the stub in it. All 64-bit processes have the same vDSO, so it is made once, from that of this process.
 
+use std::collections::BTreeMap;
 use std::fs;
 use std::io;
 use std::ops::Range;
@@ -30,14 +31,28 @@ pub(super) struct Vdso {
     pub(super) stub: usize,
 }
 
+fn unsupported(reason: &str) -> io::Error {
+    io::Error::new(io::ErrorKind::Unsupported, reason)
+}
+
+fn own() -> io::Result<Vec<u8>> {
+    let maps = fs::read("/proc/self/maps")?;
+    let range = addresses(&String::from_utf8_lossy(&maps))
+        .ok_or_else(|| unsupported("this kernel has no vDSO, so start it without `vdso=0`"))?;
+    // SAFETY: the kernel keeps the vDSO mapped and readable.
+    Ok(unsafe { std::slice::from_raw_parts(range.start as *const u8, range.len()) }.to_vec())
+}
+
+/// The offset of each function, by its name.
+pub fn vdso_functions() -> io::Result<BTreeMap<String, usize>> {
+    let image = Image(own()?);
+    let symbols = image.symbols().into_iter().flatten();
+    Ok(symbols.filter_map(|(name, symbol)| Some((name, image.get(symbol + ST_VALUE, 8)?))).collect())
+}
+
 impl Vdso {
     pub(super) fn new() -> io::Result<Self> {
-        let unsupported = |reason: &str| io::Error::new(io::ErrorKind::Unsupported, reason);
-        let maps = fs::read("/proc/self/maps")?;
-        let range = addresses(&String::from_utf8_lossy(&maps))
-            .ok_or_else(|| unsupported("this kernel has no vDSO, so start it without `vdso=0`"))?;
-        // SAFETY: the kernel keeps the vDSO mapped and readable.
-        let original = unsafe { std::slice::from_raw_parts(range.start as *const u8, range.len()) }.to_vec();
+        let original = own()?;
         let stub = original.len().saturating_sub(stub::LENGTH);
         let patched = patch(Image(original.clone()), stub).ok_or_else(|| {
             unsupported("the vDSO of this kernel has no room for another clock, so try another kernel")
@@ -69,6 +84,19 @@ impl Image {
         Some(())
     }
 
+    /// The name of each symbol, without the prefix `__vdso_`, and the offset of its entry.
+    fn symbols(&self) -> Option<Vec<(String, usize)>> {
+        let sections = self.headers(E_SHOFF, E_SHNUM, SECTION_HEADER)?;
+        let table = *sections.iter().find(|header| self.get(*header + SH_TYPE, 4) == Some(SHT_DYNSYM))?;
+        let names = self.get(sections.get(self.get(table + SH_LINK, 4)?)? + SH_OFFSET, 8)?;
+        let first = self.get(table + SH_OFFSET, 8)?;
+        let named = |symbol| {
+            let name = self.0.get(names + self.get(symbol, 4)?..)?.split(|byte| *byte == 0).next()?;
+            Some((String::from_utf8_lossy(name).trim_start_matches("__vdso_").to_owned(), symbol))
+        };
+        (first..first + self.get(table + SH_SIZE, 8)?).step_by(SYMBOL).map(named).collect()
+    }
+
     /// The offsets of the headers in a table, given the fields that have its start and their number.
     fn headers(&self, start: usize, count: usize, length: usize) -> Option<Vec<usize>> {
         let start = self.get(start, 8)?;
@@ -88,13 +116,9 @@ fn patch(mut image: Image, start: usize) -> Option<Vec<u8>> {
     image.set(loaded + P_MEMSZ, 8, size)?;
 
     let sections = image.headers(E_SHOFF, E_SHNUM, SECTION_HEADER)?;
-    let table = *sections.iter().find(|header| image.get(*header + SH_TYPE, 4) == Some(SHT_DYNSYM))?;
-    let names = image.get(sections.get(image.get(table + SH_LINK, 4)?)? + SH_OFFSET, 8)?;
-    let symbols = image.get(table + SH_OFFSET, 8)?;
     let mut original = None;
-    for symbol in (symbols..symbols + image.get(table + SH_SIZE, 8)?).step_by(SYMBOL) {
-        let name = image.0.get(names + image.get(symbol, 4)?..)?.split(|byte| *byte == 0).next()?;
-        let entry = match name.strip_prefix(b"__vdso_").unwrap_or(name) {
+    for (name, symbol) in image.symbols()? {
+        let entry = match name.as_bytes() {
             b"clock_gettime" => {
                 original = image.get(symbol + ST_VALUE, 8);
                 stub::CLOCK_GETTIME

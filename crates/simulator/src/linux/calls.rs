@@ -1,0 +1,212 @@
+//! The system calls at which threads stop: those that can sleep, that others can notice, or that tell of the real machine.
+
+#![allow(non_upper_case_globals)]
+
+use std::io;
+
+use libc::*;
+use tracer::ptrace::{Call, Filter, If, Tid};
+
+use super::clock::{self, EPOCH};
+use super::scheduler::STEP;
+use super::state::{Entry, MICRO, MILLI, NEVER, SECOND, Served, Simulation, Turn, Wait, Wakes, fail};
+use super::transfers::Kind;
+
+#[rustfmt::skip]
+const STOPS: &[c_long] = &[
+    SYS_futex, SYS_read, SYS_write, SYS_recvfrom, SYS_sendto, SYS_epoll_wait, SYS_epoll_pwait, SYS_epoll_pwait2,
+    SYS_poll, SYS_ppoll, SYS_select, SYS_pselect6,
+    SYS_readv, SYS_writev, SYS_recvmsg, SYS_sendmsg, SYS_recvmmsg, SYS_sendmmsg, SYS_sendfile, SYS_pwrite64, SYS_pwritev,
+    SYS_accept, SYS_accept4, SYS_bind, SYS_connect,
+    SYS_open, SYS_openat, SYS_execve, SYS_execveat, SYS_utimensat, SYS_fsync, SYS_fdatasync, SYS_flock,
+    SYS_rename, SYS_renameat, SYS_renameat2,
+    SYS_nanosleep, SYS_clock_nanosleep, SYS_sched_yield, SYS_clock_gettime, SYS_gettimeofday, SYS_time,
+    SYS_timerfd_create, SYS_timerfd_settime, SYS_timerfd_gettime, SYS_timer_settime, SYS_timer_gettime, SYS_timer_delete,
+    SYS_setitimer, SYS_getitimer, SYS_alarm,
+    SYS_getrusage, SYS_times, SYS_sysinfo, SYS_getrandom, SYS_sched_getaffinity, SYS_getcpu,
+    SYS_wait4, SYS_waitid, SYS_pause, SYS_rt_sigsuspend, SYS_rt_sigtimedwait, SYS_ptrace,
+    SYS_kill, SYS_tkill, SYS_tgkill, SYS_pidfd_send_signal, SYS_rt_sigqueueinfo, SYS_rt_tgsigqueueinfo,
+    SYS_semop, SYS_semtimedop, SYS_msgrcv, SYS_msgsnd, SYS_mq_timedsend, SYS_mq_timedreceive, SYS_io_submit,
+];
+
+/// These fail as on a kernel without them, which programs are prepared for. The last three are futex_wake, futex_wait and
+/// futex_requeue.
+const MISSING: &[c_long] = &[SYS_io_uring_setup, SYS_rseq, SYS_futex_waitv, 454, 455, 456];
+
+/// How often a call is attempted whose wait the simulator cannot watch, as for a lock.
+pub const RETRY: u64 = 2 * MILLI;
+/// The most random bytes of one call.
+const MOST_RANDOM: u64 = 32 << 20;
+
+/// Which rule has stopped a thread. If several filters do, the kernel reports the number of the newest.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub enum Origin {
+    Tracer,
+    Simulator,
+    /// The call has another ABI.
+    Foreign,
+}
+
+pub fn install_filter() -> io::Result<()> {
+    let stop = SECCOMP_RET_TRACE | Origin::Simulator as u32;
+    let mut filter = Filter::new(SECCOMP_RET_TRACE | Origin::Foreign as u32);
+    STOPS.iter().for_each(|number| filter.rule((*number, &[]), stop));
+    filter.rule((SYS_fcntl, &[If::Is(1, F_SETLKW)]), stop);
+    filter.rule((SYS_fcntl, &[If::Is(1, F_OFD_SETLKW)]), stop);
+    filter.rule((SYS_clone, &[If::AnyBit(0, CLONE_UNTRACED)]), stop);
+    MISSING.iter().for_each(|number| filter.rule((*number, &[]), SECCOMP_RET_ERRNO | ENOSYS as u32));
+    // It succeeds, and the thread stays on its core.
+    filter.rule((SYS_sched_setaffinity, &[]), SECCOMP_RET_ERRNO);
+    filter.install()
+}
+
+/// The call at which a thread has stopped.
+pub fn read(tid: Tid) -> Option<(Call, Origin)> {
+    const GET_SYSCALL_INFO: c_int = 0x420e;
+    let mut info = [0_u64; 11];
+    // SAFETY: the kernel writes at most the stated length.
+    unsafe { tid.request(GET_SYSCALL_INFO, size_of_val(&info), info.as_mut_ptr() as u64) }.ok()?;
+    let [_, origin, stack, number, arguments @ .., rule] = info;
+    let rule = [Origin::Simulator, Origin::Foreign].into_iter().find(|it| *it as u32 == rule as u32);
+    Some((Call { tid, number: number as c_long, arguments, origin, stack }, rule.unwrap_or(Origin::Tracer)))
+}
+
+/// The time that passes before a call takes effect, while others run.
+pub fn duration(call: &Call) -> u64 {
+    match call.number {
+        SYS_fsync | SYS_fdatasync => 500 * MICRO,
+        SYS_sched_yield if clock::is_from_stub(call) => 200 * MICRO,
+        SYS_sched_yield => 1,
+        _ => 0,
+    }
+}
+
+impl Simulation<'_> {
+    /// Whether a call takes time, and others may run before it. How often programs open and read files depends on what else is on
+    /// the machine, so that must not count.
+    pub fn is_step(&self, entry: &mut Entry) -> bool {
+        let Call { tid, number, arguments, .. } = entry.call;
+        match number {
+            SYS_read | SYS_readv | SYS_write | SYS_writev => {
+                entry.descriptor = self.descriptor(tid, arguments[0]);
+                entry.descriptor.as_ref().is_some_and(|it| match it.kind {
+                    Kind::Stream => true,
+                    Kind::File => matches!(number, SYS_write | SYS_writev),
+                    Kind::Kernel | Kind::Random => false,
+                })
+            }
+            SYS_open | SYS_openat | SYS_execve | SYS_ptrace | SYS_getrandom | SYS_sysinfo => false,
+            _ => STOPS.contains(&number),
+        }
+    }
+
+    pub fn serve(&mut self, entry: &mut Entry) -> Turn<Served> {
+        let (call, began, now) = (&entry.call.clone(), entry.began, self.now);
+        let (tid, [a, b, c, d, ..]) = (call.tid, call.arguments);
+        let after = |address| began.saturating_add(clock::read_time(tid, address, 1));
+        let store = |address, words: &[u64], result: u64| {
+            let is_stored = address == 0 || tid.write_words(address, words).is_some();
+            Ok(if is_stored { Served::Return(result as i64) } else { fail(EFAULT) })
+        };
+        match call.number {
+            SYS_futex => self.futex(entry),
+            SYS_read | SYS_readv | SYS_recvfrom | SYS_recvmsg | SYS_recvmmsg | SYS_accept | SYS_accept4 => {
+                self.transfer(entry, POLLIN)
+            }
+            SYS_write | SYS_writev | SYS_pwrite64 | SYS_pwritev | SYS_sendto | SYS_sendmsg | SYS_sendmmsg
+            | SYS_sendfile => self.transfer(entry, POLLOUT),
+            SYS_epoll_wait | SYS_epoll_pwait | SYS_epoll_pwait2 | SYS_poll | SYS_ppoll | SYS_select
+            | SYS_pselect6 => self.poll(entry),
+            SYS_bind | SYS_connect => self.bind_or_connect(entry),
+
+            SYS_open => self.open(tid, AT_FDCWD, a, b as c_int),
+            SYS_openat => self.open(tid, a as c_int, b, c as c_int),
+            SYS_execve => self.open(tid, AT_FDCWD, a, O_RDONLY).and_then(|_| self.exec(tid)),
+            SYS_execveat => self.exec(tid),
+            SYS_utimensat => self.touch(call),
+            // Nothing here outlives the real machine.
+            SYS_fsync | SYS_fdatasync if self.descriptor(tid, a).is_some_and(|it| it.kind == Kind::File) => {
+                Ok(Served::Return(0))
+            }
+
+            SYS_sched_yield => Ok(Served::Return(0)),
+            SYS_nanosleep => self.sleep(tid, after(a), b),
+            SYS_clock_nanosleep if b as c_int & TIMER_ABSTIME == 0 => self.sleep(tid, after(c), d),
+            SYS_clock_nanosleep => self.sleep(tid, clock::read_deadline(tid, c, a as c_int), 0),
+            SYS_clock_gettime => {
+                let time = clock::base(a as c_int).map_or(self.process(tid)?.steps * STEP, |base| base + now);
+                store(b, &clock::parts(time, 1), 0)
+            }
+            SYS_gettimeofday => store(b, &[0], 0).and(store(a, &clock::parts(EPOCH + now, MICRO), 0)),
+            SYS_time => store(a, &[(EPOCH + now) / SECOND], (EPOCH + now) / SECOND),
+            SYS_timerfd_create | SYS_timerfd_settime | SYS_timerfd_gettime | SYS_timer_settime
+            | SYS_timer_gettime | SYS_timer_delete | SYS_setitimer | SYS_getitimer | SYS_alarm => {
+                self.timer(call)
+            }
+
+            SYS_getrusage => store(b, &[0; size_of::<rusage>() / 8], 0),
+            SYS_times => store(a, &[0; 4], now / (10 * MILLI)),
+            SYS_sysinfo => store(
+                a,
+                &[now / SECOND, 0, 0, 0, super::files::MEMORY, super::files::MEMORY, 0, 0, 0, 0, 1, 0, 0, 1],
+                0,
+            ),
+            SYS_getrandom => self.random(tid, a, b),
+            // With one CPU, runtimes do not spin while they wait for another thread.
+            SYS_sched_getaffinity if b >= 8 => store(c, &[1], 8),
+            SYS_getcpu => {
+                tid.write(a, &[0; 4]);
+                tid.write(b, &[0; 4]);
+                Ok(Served::Return(0))
+            }
+
+            SYS_kill | SYS_pidfd_send_signal | SYS_rt_sigqueueinfo if b as c_int != 0 => {
+                self.send_signal(call, b, false)
+            }
+            SYS_tkill if b as c_int != 0 => self.send_signal(call, b, true),
+            SYS_tgkill | SYS_rt_tgsigqueueinfo if c as c_int != 0 => self.send_signal(call, c, true),
+            SYS_clone => self.clone_untraced(call),
+            SYS_ptrace => self.ptrace(call),
+            SYS_wait4 => self.wait_as_tracer(call).map_or_else(|| self.retry(call, NEVER, NEVER), Ok),
+            SYS_waitid | SYS_pause | SYS_rt_sigsuspend => self.retry(call, NEVER, NEVER),
+            SYS_rt_sigtimedwait => self.retry(call, NEVER, after(c)),
+            SYS_flock | SYS_fcntl | SYS_semop | SYS_msgrcv | SYS_msgsnd => self.retry(call, RETRY, NEVER),
+            SYS_semtimedop => self.retry(call, RETRY, after(d)),
+            SYS_mq_timedsend | SYS_mq_timedreceive => {
+                self.refuse(tid, "uses POSIX message queues, which are not simulated")
+            }
+            SYS_io_submit => self.refuse(tid, "uses asynchronous I/O (io_submit), which is not simulated"),
+            _ => Ok(Served::Run),
+        }
+    }
+
+    /// Attempts a call after each signal and death, and at this `interval`.
+    fn retry(&mut self, call: &Call, interval: u64, deadline: u64) -> Turn<Served> {
+        Ok(match self.attempt(call, &[])? {
+            Some(_) => Served::Done,
+            None if self.now >= deadline => fail(EAGAIN),
+            None => Served::Wait(Wait::new(
+                deadline.min(self.now.saturating_add(interval)),
+                Wakes::SignalsAndDeaths,
+            )),
+        })
+    }
+
+    /// `rest`: the address for the time that a signal has cut off.
+    fn sleep(&mut self, tid: Tid, until: u64, rest: u64) -> Turn<Served> {
+        Ok(if self.now >= until {
+            Served::Return(0)
+        } else if self.is_interrupted(tid)? {
+            tid.write_words(rest, &clock::parts(until - self.now, 1));
+            fail(EINTR)
+        } else {
+            Served::Wait(Wait::new(until, Wakes::Signals))
+        })
+    }
+
+    pub fn random(&mut self, tid: Tid, address: u64, length: u64) -> Turn<Served> {
+        let rng = &mut self.process(tid)?.rng;
+        let bytes = Vec::from_iter((0..length.min(MOST_RANDOM)).map(|_| rng.below(256) as u8));
+        Ok(tid.write(address, &bytes).map_or(fail(EFAULT), |()| Served::Return(bytes.len() as i64)))
+    }
+}

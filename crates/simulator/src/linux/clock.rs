@@ -1,0 +1,273 @@
+//! The clocks as programs see them. A stop for each reading would double the CPU time, so the functions of each process's vDSO jump
+//! to a stub, which takes the time from a page that the simulator shares.
+
+use std::arch::global_asm;
+use std::fs::File;
+use std::io;
+use std::os::fd::AsRawFd as _;
+use std::os::unix::fs::FileExt as _;
+use std::rc::Rc;
+
+use libc::{c_int, c_long};
+use tracer::ptrace::{Call, MONOTONIC_CLOCKS, Tid, WALL_CLOCKS};
+
+use super::state::{Halt, NEVER, SECOND, Simulation, Turn};
+use super::stops::Stop;
+
+/// How far the wall clock is ahead of the monotonic one. Each simulation begins on 15 January 2027.
+pub const EPOCH: u64 = 1_800_000_000 * SECOND;
+/// The time of a reading, so that no two are equal.
+const READING: u64 = 100;
+/// After so many readings without a call, a thread lets others run: it may be waiting for the time to pass.
+const READINGS: u64 = 2000;
+
+const PAGE: u64 = 4096;
+/// The address of the shared page in each process. The stub follows it.
+const DATA: u64 = 0x7e00_0000_0000;
+const STUB: u64 = DATA + PAGE;
+/// The functions of the stub, each in a slot of equal length.
+const FUNCTIONS: [&str; 5] = ["clock_gettime", "gettimeofday", "time", "getcpu", "getrandom"];
+const SLOT: usize = 160;
+
+global_asm!(
+    ".pushsection .rodata.simulator_clock_stub, \"a\"",
+    ".globl simulator_clock_stub",
+    ".hidden simulator_clock_stub",
+    "simulator_clock_stub:",
+    // clock_gettime(clock: edi, time: rsi). The page has the time, and the number of readings since that was set.
+    ".Lsimulated:",
+    "    cmp edi, 31",
+    "    ja 4f",
+    "    mov eax, {clocks}",
+    "    bt eax, edi",
+    "    jnc 4f",
+    "    movabs r8, {data}",
+    "    cmp qword ptr [r8 + 8], {readings}",
+    "    jb 2f",
+    "    mov eax, {sched_yield}",
+    "    syscall",
+    "2:  inc qword ptr [r8 + 8]",
+    "    imul rax, qword ptr [r8 + 8], {reading}",
+    "    add rax, [r8]",
+    "    xor edx, edx",
+    "    mov ecx, {second}",
+    "    div rcx",
+    "    mov ecx, {wall}",
+    "    bt ecx, edi",
+    "    jnc 3f",
+    "    add rax, {epoch}",
+    "3:  mov [rsi], rax",
+    "    mov [rsi + 8], rdx",
+    "    xor eax, eax",
+    "    ret",
+    "4:  mov eax, {clock_gettime}",
+    "    syscall",
+    "    ret",
+    // gettimeofday(time: rdi, zone: rsi)
+    ".org .Lsimulated + {slot}",
+    "    test rsi, rsi",
+    "    jz 2f",
+    "    mov qword ptr [rsi], 0",
+    "2:  test rdi, rdi",
+    "    jz 3f",
+    "    mov rsi, rdi",
+    "    xor edi, edi",
+    "    call .Lsimulated",
+    "    mov rax, [rsi + 8]",
+    "    xor edx, edx",
+    "    mov ecx, 1000",
+    "    div rcx",
+    "    mov [rsi + 8], rax",
+    "3:  xor eax, eax",
+    "    ret",
+    // time(seconds: rdi)
+    ".org .Lsimulated + 2 * {slot}",
+    "    push rdi",
+    "    sub rsp, 16",
+    "    mov rsi, rsp",
+    "    xor edi, edi",
+    "    call .Lsimulated",
+    "    pop rax",
+    "    pop rdi",
+    "    pop rdi",
+    "    test rdi, rdi",
+    "    jz 2f",
+    "    mov [rdi], rax",
+    "2:  ret",
+    // getcpu(cpu: rdi, node: rsi)
+    ".org .Lsimulated + 3 * {slot}",
+    "    xor eax, eax",
+    "    test rdi, rdi",
+    "    jz 2f",
+    "    mov [rdi], eax",
+    "2:  test rsi, rsi",
+    "    jz 3f",
+    "    mov [rsi], eax",
+    "3:  ret",
+    // getrandom fails, so that libraries make the system call.
+    ".org .Lsimulated + 4 * {slot}",
+    "    mov rax, -{missing}",
+    "    ret",
+    ".org .Lsimulated + 5 * {slot}",
+    ".popsection",
+    clocks = const WALL_CLOCKS | MONOTONIC_CLOCKS,
+    wall = const WALL_CLOCKS,
+    data = const DATA,
+    readings = const READINGS,
+    reading = const READING,
+    second = const SECOND,
+    epoch = const EPOCH / SECOND,
+    slot = const SLOT,
+    sched_yield = const libc::SYS_sched_yield,
+    clock_gettime = const libc::SYS_clock_gettime,
+    missing = const libc::ENOSYS,
+);
+
+// SAFETY: the assembly above defines the symbol with this length, in memory that is never written.
+unsafe extern "C" {
+    #[link_name = "simulator_clock_stub"]
+    safe static CODE: [u8; FUNCTIONS.len() * SLOT];
+}
+
+/// The simulator's view of the shared page.
+pub struct Page(*mut [u64; 2]);
+
+impl Page {
+    fn new(file: &File) -> Option<Self> {
+        file.write_all_at(&CODE, PAGE).ok()?;
+        let rights = libc::PROT_READ | libc::PROT_WRITE;
+        // SAFETY: the kernel chooses an unused address.
+        let page = unsafe {
+            libc::mmap(std::ptr::null_mut(), PAGE as usize, rights, libc::MAP_SHARED, file.as_raw_fd(), 0)
+        };
+        (page != libc::MAP_FAILED).then(|| Self(page.cast()))
+    }
+
+    pub fn set(&self, now: u64) {
+        // SAFETY: it is mapped until it is dropped, and nobody else runs.
+        unsafe { self.0.write_volatile([now, 0]) }
+    }
+
+    /// The time of the readings since it was set.
+    pub fn used(&self) -> u64 {
+        // SAFETY: as above.
+        (unsafe { self.0.read_volatile() })[1].min(2 * READINGS) * READING
+    }
+}
+
+impl Drop for Page {
+    fn drop(&mut self) {
+        // SAFETY: nothing else refers to it.
+        unsafe { libc::munmap(self.0.cast(), PAGE as usize) };
+    }
+}
+
+/// See [`Simulation::detours`].
+pub fn detours() -> io::Result<Vec<(u64, u64)>> {
+    let known = tracer::ptrace::vdso_functions()?;
+    let found = |(slot, name): (usize, &&str)| Some((*known.get(*name)? as u64, STUB + (slot * SLOT) as u64));
+    let all = Vec::from_iter(FUNCTIONS.iter().enumerate().filter_map(found));
+    // A function may be shorter than the jump that replaces it, but its padding is not.
+    let has_room = !all.is_empty() && all.iter().all(|(offset, _)| offset.is_multiple_of(16));
+    has_room
+        .then_some(all)
+        .ok_or_else(|| io::Error::other("the vDSO of this kernel has no room for a simulated clock"))
+}
+
+pub fn is_from_stub(call: &Call) -> bool {
+    (STUB..STUB + PAGE).contains(&call.origin)
+}
+
+/// How far a clock is ahead of the monotonic one. `None`: it measures CPU time.
+pub fn base(clock: c_int) -> Option<u64> {
+    let bit = 1_u32.checked_shl(clock as u32)?;
+    (bit & WALL_CLOCKS != 0).then_some(EPOCH).or((bit & MONOTONIC_CLOCKS != 0).then_some(0))
+}
+
+/// Seconds, and the rest in this unit.
+pub fn parts(time: u64, unit: u64) -> [u64; 2] {
+    [time / SECOND, time % SECOND / unit]
+}
+
+/// Such parts in a thread's memory. Without an address it is [`NEVER`], and a negative time is zero.
+pub fn read_time(tid: Tid, address: u64, unit: u64) -> u64 {
+    match (address != 0).then(|| tid.read_words(address, 2)).flatten().as_deref() {
+        Some(&[seconds, rest]) if ((seconds | rest) as i64) < 0 => 0,
+        Some(&[seconds, rest]) => seconds.saturating_mul(SECOND).saturating_add(rest.saturating_mul(unit)),
+        _ => NEVER,
+    }
+}
+
+/// A time of `clock` in a thread's memory, as one of the monotonic clock.
+pub fn read_deadline(tid: Tid, address: u64, clock: c_int) -> u64 {
+    let time = read_time(tid, address, 1);
+    base(clock).filter(|_| time < NEVER).map_or(NEVER, |base| time.saturating_sub(base))
+}
+
+impl Simulation<'_> {
+    /// Gives a program the stub and its first random bytes, before its first instruction.
+    pub fn install_clock(&mut self, tid: Tid) -> Turn<()> {
+        let memory = File::options().write(true).open(tid.entry("mem")).ok();
+        let found = memory.zip(tid.auxiliary(libc::AT_SYSINFO_EHDR)).zip(tid.auxiliary(libc::AT_RANDOM));
+        let Some(((memory, vdso), random)) = found else {
+            return self.refuse(tid, "is a 32-bit program, or may not be read");
+        };
+        self.random(tid, random, 16)?;
+        // The instruction `syscall` and an empty name, where a jump will be.
+        let at = vdso + self.detours[0].0;
+        if let Err(error) = memory.write_all_at(&[0x0f, 0x05, 0], at) {
+            return self.refuse(tid, &format!("cannot be given another clock ({error})"));
+        }
+        let registers = tid.registers().ok_or(Halt::Gone)?;
+        let fd = self.inject(tid, at, libc::SYS_memfd_create, [at + 2, 0, 0, 0, 0])?;
+        let page = self.borrow(tid, fd).as_ref().and_then(Page::new);
+        let (rights, flags) =
+            (libc::PROT_READ | libc::PROT_WRITE | libc::PROT_EXEC, libc::MAP_SHARED | libc::MAP_FIXED);
+        if page.is_none()
+            || self.inject(tid, at, libc::SYS_mmap, [DATA, 2 * PAGE, rights as u64, flags as u64, fd])?
+                != DATA
+        {
+            return self.refuse(tid, "cannot map the simulated clock");
+        }
+        self.inject(tid, at, libc::SYS_close, [fd, 0, 0, 0, 0])?;
+        tid.set_registers(&registers);
+        self.process(tid)?.clock = page.map(Rc::new);
+        self.detours.iter().try_for_each(|(offset, to)| {
+            // movabs rax, to; jmp rax
+            let jump = [&[0x48, 0xb8], &to.to_le_bytes()[..], &[0xff, 0xe0]].concat();
+            memory.write_all_at(&jump, vdso + offset).map_err(|_| Halt::Gone)
+        })
+    }
+
+    /// Has a thread make a call with the instruction `at` this address.
+    fn inject(&mut self, tid: Tid, at: u64, number: c_long, [rdi, rsi, rdx, r10, r8]: [u64; 5]) -> Turn<u64> {
+        let others = tid.registers().ok_or(Halt::Gone)?;
+        tid.set_registers(&libc::user_regs_struct {
+            rip: at,
+            rax: number as u64,
+            rdi,
+            rsi,
+            rdx,
+            r10,
+            r8,
+            r9: 0,
+            ..others
+        });
+        self.advance(tid, Stop::Boundary)?;
+        Ok(self.complete(tid)? as u64)
+    }
+
+    /// Carries out `rdtsc` or `rdtscp`, as of a CPU with 1 GHz. `None`: the thread has a real fault.
+    pub fn read_cycles(&mut self, tid: Tid) -> Option<()> {
+        let mut all = tid.registers()?;
+        match tid.read_bytes(all.rip, 3)?[..] {
+            [0x0f, 0x31, _] => all.rip += 2,
+            [0x0f, 0x01, 0xf9] => (all.rip, all.rcx) = (all.rip + 3, 0),
+            _ => return None,
+        }
+        self.now += READING;
+        (all.rax, all.rdx) = (self.now & 0xffff_ffff, self.now >> 32);
+        tid.set_registers(&all);
+        Some(())
+    }
+}

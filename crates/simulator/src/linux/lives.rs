@@ -1,0 +1,254 @@
+//! Births, deaths and signals.
+
+use std::os::fd::{FromRawFd as _, OwnedFd};
+use std::time::Duration;
+
+use histories::seed::Rng;
+use libc::c_int;
+use nix::errno::Errno;
+use tracer::ptrace::{Call, Tid};
+
+use super::nested;
+use super::state::{Halt, NEVER, Process, Served, Simulation, Thread, Turn, Wait, Wakes, field, text};
+use super::stops::{activity, wait};
+
+/// The signals that wait for a thread or its process.
+#[derive(Default)]
+pub struct Signals {
+    pub are_pending: bool,
+    /// Whether one of them is neither blocked nor ignored.
+    pub interrupt: bool,
+    pause: bool,
+}
+
+impl Signals {
+    pub fn of(tid: Tid) -> Self {
+        let status = text(tid, "status");
+        let set = |name| u64::from_str_radix(field(&status, name), 16).unwrap_or(0);
+        let bit = |signal: c_int| 1_u64 << (signal - 1);
+        let harmless = bit(libc::SIGCHLD) | bit(libc::SIGCONT) | bit(libc::SIGURG) | bit(libc::SIGWINCH);
+        let unheard = set("SigBlk:") | set("SigIgn:") | harmless & !set("SigCgt:");
+        let pending = set("SigPnd:") | set("ShdPnd:");
+        let others = pending & !bit(libc::SIGSTOP);
+        Self { are_pending: others != 0, interrupt: others & !unheard != 0, pause: pending != others }
+    }
+}
+
+fn pidfd(tid: Tid, flags: c_int) -> Option<OwnedFd> {
+    // SAFETY: all arguments are numbers, and the result is a new descriptor.
+    unsafe {
+        let fd = libc::syscall(libc::SYS_pidfd_open, tid.0, flags);
+        (fd >= 0).then(|| OwnedFd::from_raw_fd(fd as c_int))
+    }
+}
+
+impl Simulation<'_> {
+    pub fn adopt(&mut self, tid: Tid, parent: Tid) {
+        let (mut process, tracer, is_signalled) = self
+            .threads
+            .get(&parent)
+            .map_or((tid, None, false), |it| (it.process, it.tracer, it.is_signalled));
+        if tid.is_process() {
+            let clock = self.processes.get(&process).and_then(|process| process.clock.clone());
+            let rng = Rng::new(self.rng.below(u64::MAX), "process");
+            self.processes.insert(tid, Process { parent, holds_parent: false, clock, rng, steps: 0 });
+            process = tid;
+        }
+        // The first is `PIDFD_THREAD` of Linux 6.9, which works also when the main thread has ended.
+        let pidfd = pidfd(tid, libc::O_EXCL).or_else(|| pidfd(process, 0));
+        self.threads.insert(tid, Thread { process, pidfd, tracer, is_signalled, ..Thread::default() });
+    }
+
+    pub fn on_birth(&mut self, parent: Tid, holds_parent: bool) -> Turn<()> {
+        let child = parent.subject().ok_or(Halt::Gone)?;
+        self.adopt(child, parent);
+        if holds_parent {
+            self.process(child)?.holds_parent = true;
+            self.thread(parent)?.wait = Some(Wait::new(NEVER, Wakes::Nothing));
+        }
+        self.next_stop(child)?;
+        self.hold_for_tracer(child, nested::AT_BIRTH)
+    }
+
+    /// An exec kills the other threads and waits until they are reaped. Its thread then takes the id of the process.
+    pub fn exec(&mut self, tid: Tid) -> Turn<Served> {
+        let process = self.thread(tid)?.process;
+        if tid == process && self.threads_of(process).count() == 1 {
+            return Ok(Served::Run);
+        }
+        tid.answer(tracer::ptrace::Answer::Watch);
+        loop {
+            match wait(Tid(-1), 0) {
+                Ok((_, status)) if status >> 16 == libc::PTRACE_EVENT_EXEC => break,
+                Ok((_, nested::AT_RETURN)) => return Ok(Served::Done),
+                Ok((other, status)) if libc::WIFSTOPPED(status) => other.resume(0),
+                Ok((other, _)) if other == tid => return Err(Halt::Gone),
+                Ok(_) | Err(Errno::EINTR) => {}
+                Err(_) => return Err(Halt::Gone),
+            }
+        }
+        for other in Vec::from_iter(self.threads_of(process).filter(|other| *other != process)) {
+            self.bury(other, 0);
+        }
+        self.futexes.retain(|waiter| waiter.tid != process);
+        let (tracer, pidfd) = (self.thread(process)?.tracer, pidfd(process, 0));
+        self.threads
+            .insert(process, Thread { process, pidfd, tracer, is_signalled: true, ..Thread::default() });
+        self.on_exec(process).map(|()| Served::Done)
+    }
+
+    pub fn on_exec(&mut self, tid: Tid) -> Turn<()> {
+        self.release_parent(tid);
+        self.timers.retain(|timer| timer.process != tid || timer.survives_exec());
+        // The interpreter of a script is neither named in the call nor opened.
+        self.inputs.extend(std::fs::read_link(tid.entry("exe")).map(|path| path.display().to_string()));
+        self.complete(tid)?;
+        self.install_clock(tid)?;
+        self.hold_for_tracer(tid, nested::AT_EXEC)
+    }
+
+    fn release_parent(&mut self, process: Tid) {
+        if let Some(process) = self.processes.get_mut(&process)
+            && std::mem::take(&mut process.holds_parent)
+        {
+            let parent = process.parent;
+            self.wake(parent);
+        }
+    }
+
+    /// The running thread is about to end, or has ended.
+    pub fn on_death(&mut self, tid: Tid, status: c_int) {
+        // Servers end a thread for each request, so that case must not look at all others.
+        let is_alone = tid.call().is_some_and(|call| call.number == libc::SYS_exit)
+            && self.threads.get(&tid).is_some_and(|it| {
+                self.threads_of(it.process).any(|other| other == it.process && other != tid)
+            })
+            && self.processes.values().all(|process| process.parent != tid);
+        self.let_die(tid, status);
+        while is_alone && self.threads.contains_key(&tid) {
+            match wait(tid, 0) {
+                Err(Errno::EINTR) => {}
+                ended => self.let_die(tid, ended.map_or(0, |(_, status)| status)),
+            }
+        }
+        if !is_alone {
+            self.await_rest(tid);
+            self.reap_all();
+        }
+    }
+
+    fn let_die(&mut self, tid: Tid, status: c_int) {
+        match self.threads.get_mut(&tid) {
+            Some(thread) if libc::WIFSTOPPED(status) => {
+                (thread.is_dying, thread.wait, thread.entry) = (true, None, None);
+                tid.resume(0);
+            }
+            _ => self.bury(tid, status),
+        }
+    }
+
+    fn bury(&mut self, tid: Tid, status: c_int) {
+        let Some(thread) = self.threads.remove(&tid) else { return };
+        thread.tracer.into_iter().for_each(|tracer| self.tell_tracer(tracer, tid, status));
+        self.tracers.remove(&tid);
+        self.wake_heirs(tid);
+        if tid == thread.process {
+            self.release_parent(tid);
+            self.processes.remove(&tid);
+            self.timers.retain(|timer| timer.process != tid);
+        }
+    }
+
+    /// Waits until a thread that may have been killed is gone or can do nothing more. Returns whether it has done anything.
+    fn await_rest(&mut self, tid: Tid) -> bool {
+        let mut has_moved = false;
+        while self.threads.contains_key(&tid) {
+            // Only a stopped thread answers, and to ask it is cheaper than /proc.
+            let is_still = tid.subject().is_some() || matches!(activity(tid).0, 'S' | 'Z');
+            match wait(tid, libc::WNOHANG) {
+                Ok((Tid(0), _)) if is_still => break,
+                Ok((Tid(0), _)) => std::thread::sleep(Duration::from_micros(50)),
+                ended => self.let_die(tid, ended.map_or(libc::SIGKILL, |(_, status)| status)),
+            }
+            has_moved = true;
+        }
+        has_moved
+    }
+
+    /// Killed threads stop before they release anything. They end one after the other, before anybody else runs.
+    fn reap_all(&mut self) {
+        while Vec::from_iter(self.threads.keys().copied())
+            .into_iter()
+            .filter(|tid| self.await_rest(*tid))
+            .count()
+            > 0
+        {}
+        for thread in self.threads.values_mut() {
+            thread.wait.take_if(|wait| wait.also == Wakes::SignalsAndDeaths);
+        }
+        self.notice_all_signals();
+    }
+
+    /// Any call that sends a signal. Its target has an id of another pid namespace, so the simulator looks who has got it.
+    pub fn send_signal(&mut self, call: &Call, signal: u64, is_for_thread: bool) -> Turn<Served> {
+        if self.complete(call.tid)? != 0 {
+            return Ok(Served::Done);
+        }
+        let process = self.thread(call.tid)?.process;
+        if signal as c_int == libc::SIGKILL {
+            self.reap_all();
+        } else if !is_for_thread {
+            self.notice_all_signals();
+        } else if !self.notice_signals(process) {
+            for other in Vec::from_iter(self.processes.keys().copied()) {
+                self.notice_signals(other);
+            }
+        }
+        Ok(Served::Done)
+    }
+
+    /// Finds the signals that were sent to whole processes.
+    fn notice_all_signals(&mut self) {
+        for process in Vec::from_iter(self.processes.keys().copied()) {
+            let Some(tid) = self.threads_of(process).next() else { continue };
+            let signals = Signals::of(tid);
+            if signals.are_pending || signals.pause || self.threads[&tid].is_paused {
+                self.notice_signals(process);
+            }
+        }
+    }
+
+    /// Wakes the threads of a process that have a signal, and pauses or continues it. Returns whether it has any.
+    pub fn notice_signals(&mut self, process: Tid) -> bool {
+        let all = Vec::from_iter(self.threads_of(process).map(|tid| (tid, Signals::of(tid))));
+        let (is_paused, mut was_paused) = (all.iter().any(|(_, signals)| signals.pause), false);
+        for (tid, signals) in &all {
+            let Ok(thread) = self.thread(*tid) else { continue };
+            was_paused |= std::mem::replace(&mut thread.is_paused, is_paused);
+            thread.is_signalled = signals.are_pending;
+            thread.wait.take_if(|wait| signals.are_pending && wait.also != Wakes::Nothing);
+        }
+        if let Some(paused) = self.processes.get(&process).filter(|_| is_paused && !was_paused) {
+            self.tell_tracer(paused.parent, process, nested::PAUSED);
+        }
+        is_paused || all.iter().any(|(_, signals)| signals.are_pending)
+    }
+
+    /// Leaves the processes of nodes stopped and untraced, each thread before the call that it was about to make.
+    pub fn release_nodes(&self) {
+        for process in self.processes.keys().filter(|process| self.label(**process).is_some()) {
+            process.signal(libc::SIGSTOP);
+            for tid in self.threads_of(*process) {
+                if let Some((_, mut all)) = self.threads[&tid].entry.as_ref().zip(tid.registers()) {
+                    (all.rax, all.orig_rax, all.rip) = (all.orig_rax, u64::MAX, all.rip - 2);
+                    tid.set_registers(&all);
+                }
+                // SAFETY: the request has no data.
+                let _ = unsafe { tid.request(libc::PTRACE_DETACH, 0, 0) };
+                while activity(tid).0 == 'R' {
+                    std::thread::yield_now();
+                }
+            }
+        }
+    }
+}

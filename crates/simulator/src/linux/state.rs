@@ -1,0 +1,214 @@
+//! What the simulator knows of threads and processes. Times are nanoseconds of the simulated monotonic clock.
+
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::fs::{self, File};
+use std::io;
+use std::os::fd::{AsRawFd as _, FromRawFd as _, OwnedFd};
+use std::rc::Rc;
+
+use histories::seed::Rng;
+use libc::{c_int, c_short};
+use tracer::ptrace::{Call, Tid};
+
+use super::clock::{self, Page};
+use super::futex::Waiter;
+use super::schedule::Schedule;
+use super::sockets::Sockets;
+use super::timers::Timer;
+use super::transfers::Descriptor;
+use crate::{Ending, Job};
+
+pub const MICRO: u64 = 1000;
+pub const MILLI: u64 = 1000 * MICRO;
+pub const SECOND: u64 = 1000 * MILLI;
+pub const NEVER: u64 = u64::MAX;
+/// Programs subtract from the monotonic clock, so it does not begin at zero.
+const BOOTED_FOR: u64 = 1000 * SECOND;
+
+pub struct Simulation<'a> {
+    pub job: &'a Job,
+    pub now: u64,
+    pub rng: Rng,
+    /// The process of the first program.
+    pub first: Tid,
+    pub threads: BTreeMap<Tid, Thread>,
+    pub processes: BTreeMap<Tid, Process>,
+    /// In the order of their arrival.
+    pub futexes: Vec<Waiter>,
+    pub timers: Vec<Timer>,
+    pub sockets: Sockets,
+    /// For each thread that [traces](super::nested) others: the statuses for which it has not waited yet.
+    pub tracers: BTreeMap<Tid, VecDeque<(Tid, c_int)>>,
+    pub schedule: Schedule,
+    pub inputs: BTreeSet<String>,
+    /// The offsets of functions in the vDSO, each with the address of its replacement.
+    pub detours: Vec<(u64, u64)>,
+}
+
+pub struct Process {
+    /// The thread that has started it.
+    pub parent: Tid,
+    /// Whether that waits for its exec or its end.
+    pub holds_parent: bool,
+    pub clock: Option<Rc<Page>>,
+    pub rng: Rng,
+    pub steps: u64,
+}
+
+#[derive(Default)]
+pub struct Thread {
+    pub process: Tid,
+    pub pidfd: Option<OwnedFd>,
+    /// The call before which it is stopped.
+    pub entry: Option<Entry>,
+    /// `None`: it is ready.
+    pub wait: Option<Wait>,
+    /// Whether SIGSTOP is pending for its process. It is never delivered, and SIGCONT takes it back.
+    pub is_paused: bool,
+    /// Whether a signal may be pending for it, blocked or not.
+    pub is_signalled: bool,
+    pub is_dying: bool,
+    /// Its steps since it has last waited, and its calls since its last step.
+    pub streak: (u64, u64),
+    pub tracer: Option<Tid>,
+    /// Whether that wants to see the return of its call.
+    pub is_watched: bool,
+}
+
+/// A call that has not finished. It is served anew each time that its thread wakes up.
+pub struct Entry {
+    pub call: Call,
+    /// When it was made. Its timeout counts from then.
+    pub began: u64,
+    /// Whether the thread's tracer has yet to see it.
+    pub is_for_tracer: bool,
+    pub has_waited: bool,
+    /// The bytes that it has transferred.
+    pub moved: u64,
+    /// Its first argument, if that was just looked up.
+    pub descriptor: Option<Descriptor>,
+}
+
+pub struct Wait {
+    pub until: u64,
+    /// Copies of the thread's descriptors, each with the events of poll(2) that end the wait.
+    pub files: Vec<(File, c_short)>,
+    pub also: Wakes,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub enum Wakes {
+    Nothing,
+    Signals,
+    SignalsAndDeaths,
+}
+
+impl Wait {
+    pub fn new(until: u64, also: Wakes) -> Self {
+        Self { until, files: Vec::new(), also }
+    }
+}
+
+/// What becomes of a call.
+pub enum Served {
+    /// The kernel can carry it out without sleeping.
+    Run,
+    /// It is skipped, and returns this.
+    Return(i64),
+    /// The kernel has carried it out.
+    Done,
+    Wait(Wait),
+}
+
+pub fn fail(error: c_int) -> Served {
+    Served::Return(-i64::from(error))
+}
+
+/// Why the turn of a thread ends early.
+pub enum Halt {
+    /// It has died.
+    Gone,
+    End(Ending),
+}
+
+pub type Turn<T> = Result<T, Halt>;
+
+impl<'a> Simulation<'a> {
+    pub fn new(job: &'a Job) -> io::Result<Self> {
+        Ok(Self {
+            job,
+            now: BOOTED_FOR,
+            rng: Rng::new(job.seed, "threads"),
+            first: Tid::default(),
+            threads: BTreeMap::new(),
+            processes: BTreeMap::new(),
+            futexes: Vec::new(),
+            timers: Vec::new(),
+            sockets: Sockets::default(),
+            tracers: BTreeMap::new(),
+            schedule: Schedule::new(job)?,
+            inputs: BTreeSet::new(),
+            detours: clock::detours()?,
+        })
+    }
+
+    pub fn thread(&mut self, tid: Tid) -> Turn<&mut Thread> {
+        self.threads.get_mut(&tid).ok_or(Halt::Gone)
+    }
+
+    pub fn process(&mut self, tid: Tid) -> Turn<&mut Process> {
+        let process = self.thread(tid)?.process;
+        self.processes.get_mut(&process).ok_or(Halt::Gone)
+    }
+
+    /// The threads of a process that are not dying.
+    pub fn threads_of(&self, process: Tid) -> impl Iterator<Item = Tid> {
+        self.threads.iter().filter(move |(_, it)| it.process == process && !it.is_dying).map(|(tid, _)| *tid)
+    }
+
+    pub fn is_of_first(&self, tid: Tid) -> bool {
+        self.threads.get(&tid).is_some_and(|thread| thread.process == self.first)
+    }
+
+    pub fn wake(&mut self, tid: Tid) {
+        self.threads.entry(tid).and_modify(|thread| thread.wait = None);
+    }
+
+    /// A copy of a thread's descriptor. While it exists, the thread cannot close the file.
+    pub fn borrow(&self, tid: Tid, fd: u64) -> Option<File> {
+        let pidfd = self.threads.get(&tid)?.pidfd.as_ref()?.as_raw_fd();
+        // SAFETY: all arguments are numbers, and the result is a new descriptor.
+        unsafe {
+            let copy = libc::syscall(libc::SYS_pidfd_getfd, pidfd, fd as c_int, 0);
+            (copy >= 0).then(|| File::from_raw_fd(copy as c_int))
+        }
+    }
+
+    pub fn label(&self, tid: Tid) -> Option<String> {
+        let value = |pair: &str| Some(pair.strip_prefix(&self.job.label)?.strip_prefix('=')?.to_owned());
+        text(tid, "environ").split('\0').find_map(value)
+    }
+
+    /// For messages: "`python3` of node A".
+    pub fn name(&self, tid: Tid) -> String {
+        let process = self.threads.get(&tid).map_or(tid, |thread| thread.process);
+        let of = self.label(tid).map(|node| format!(" of node {node}")).unwrap_or_default();
+        format!("`{}`{of}", text(process, "comm").trim())
+    }
+
+    /// Ends the simulation because of what a thread `does`.
+    pub fn refuse<T>(&self, tid: Tid, does: &str) -> Turn<T> {
+        Err(Halt::End(Ending::Refused(format!("{} {does}", self.name(tid)))))
+    }
+}
+
+/// A thread's file in /proc; empty if it is gone.
+pub fn text(tid: Tid, name: &str) -> String {
+    let bytes = fs::read(tid.entry(format_args!("task/{}/{name}", tid.0))).unwrap_or_default();
+    String::from_utf8_lossy(&bytes).into_owned()
+}
+
+/// The rest of the line that begins with `name`.
+pub fn field<'t>(text: &'t str, name: &str) -> &'t str {
+    text.lines().find_map(|line| line.strip_prefix(name)).unwrap_or_default().trim()
+}

@@ -1,0 +1,167 @@
+//! Calls that read from one descriptor, write to it or accept from it.
+
+use std::fs::File;
+
+use libc::{POLLIN, POLLOUT, c_int, c_short};
+use nix::fcntl::{FcntlArg, fcntl};
+use nix::sys::statfs::{PROC_SUPER_MAGIC, SYSFS_MAGIC, fstatfs};
+use socket2::SockRef;
+use tracer::ptrace::Tid;
+
+use super::calls::RETRY;
+use super::polls::ready;
+use super::state::{Entry, NEVER, Served, Simulation, Turn, Wait, Wakes, fail};
+
+pub struct Descriptor {
+    pub file: File,
+    pub kind: Kind,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub enum Kind {
+    /// A socket, a pipe, or anything else that can have a thread wait.
+    Stream,
+    File,
+    /// A file of /proc or /sys.
+    Kernel,
+    Random,
+}
+
+pub fn is_blocking(file: &File) -> bool {
+    fcntl(file, FcntlArg::F_GETFL).is_ok_and(|flags| flags & libc::O_NONBLOCK == 0)
+}
+
+/// When a call that waits for `events` gives up, by the options of its socket.
+pub fn deadline(entry: &Entry, file: &File, events: c_short) -> u64 {
+    let socket = SockRef::from(file);
+    let limit = if events == POLLIN { socket.read_timeout() } else { socket.write_timeout() };
+    limit
+        .ok()
+        .flatten()
+        .and_then(|limit| entry.began.checked_add(limit.as_nanos().try_into().ok()?))
+        .unwrap_or(NEVER)
+}
+
+impl Simulation<'_> {
+    pub fn descriptor(&self, tid: Tid, fd: u64) -> Option<Descriptor> {
+        const ANONYMOUS: i64 = 0x0904_1934;
+        let file = self.borrow(tid, fd)?;
+        let about = nix::sys::stat::fstat(&file).ok()?;
+        let kind = match about.st_mode & libc::S_IFMT {
+            libc::S_IFREG if about.st_blocks == 0 => match fstatfs(&file).ok()?.filesystem_type() {
+                PROC_SUPER_MAGIC | SYSFS_MAGIC => Kind::Kernel,
+                // Some kernels call an eventfd a regular file.
+                other if other == nix::sys::statfs::FsType(ANONYMOUS as _) => Kind::Stream,
+                _ => Kind::File,
+            },
+            libc::S_IFREG | libc::S_IFDIR => Kind::File,
+            libc::S_IFCHR if [8, 9].map(|minor| libc::makedev(1, minor)).contains(&about.st_rdev) => {
+                Kind::Random
+            }
+            _ => Kind::Stream,
+        };
+        Some(Descriptor { file, kind })
+    }
+
+    pub fn transfer(&mut self, entry: &mut Entry, events: c_short) -> Turn<Served> {
+        let (tid, number, [fd, buffer, length, fourth, address, _]) =
+            (entry.call.tid, entry.call.number, entry.call.arguments);
+        let flags = match number {
+            libc::SYS_recvfrom | libc::SYS_sendto | libc::SYS_recvmmsg | libc::SYS_sendmmsg => {
+                Some(fourth as c_int)
+            }
+            libc::SYS_recvmsg | libc::SYS_sendmsg => Some(length as c_int),
+            _ => None,
+        };
+        let descriptor = match flags {
+            Some(_) => self.borrow(tid, fd).map(|file| Descriptor { file, kind: Kind::Stream }),
+            None => entry.descriptor.take().or_else(|| self.descriptor(tid, fd)),
+        };
+        let Some(Descriptor { file, kind }) = descriptor else { return Ok(Served::Run) };
+        match kind {
+            Kind::Random if number == libc::SYS_read => return self.random(tid, buffer, length),
+            Kind::Kernel if number == libc::SYS_read => return self.read_kernel_file(&entry.call, &file),
+            Kind::File if events == POLLOUT => return self.change_file(tid, &file),
+            Kind::Stream => {}
+            _ => return Ok(Served::Run),
+        }
+        if events == POLLOUT && flags.is_some() && (number != libc::SYS_sendto || address != 0) {
+            self.sockets.choose_port(&file);
+        }
+        let has = |flag| flags.is_some_and(|flags| flags & flag != 0);
+        if has(libc::MSG_DONTWAIT) || !is_blocking(&file) || number == libc::SYS_read && length == 0 {
+            return Ok(Served::Run);
+        }
+        let is_whole = events == POLLOUT
+            || has(libc::MSG_WAITALL)
+                && !has(libc::MSG_PEEK)
+                && SockRef::from(&file).r#type().is_ok_and(|it| it == socket2::Type::STREAM);
+        self.transfer_or_wait(entry, (file, events), is_whole)
+    }
+
+    /// `is_whole`: the call returns only when it has transferred all its bytes.
+    fn transfer_or_wait(&mut self, entry: &mut Entry, file: (File, c_short), is_whole: bool) -> Turn<Served> {
+        let (call, tid) = (entry.call, entry.call.tid);
+        let is_ready = ready([&file])[0];
+        let is_small = matches!(call.number, libc::SYS_write | libc::SYS_sendto)
+            && call.arguments[2] <= libc::PIPE_BUF as u64;
+        // An interrupt would keep sendfile(2) from doing anything.
+        let is_plain = !is_whole && call.number != libc::SYS_recvmmsg || call.number == libc::SYS_sendfile;
+        if is_ready && entry.moved == 0 && (is_small || is_plain) {
+            return Ok(Served::Run);
+        }
+        while !is_plain || self.thread(tid)?.is_signalled {
+            let (changed, left) = rest_of(entry).filter(|_| is_whole).unwrap_or_default();
+            let Some(result) = self.attempt(&call, &changed)? else { break };
+            entry.moved += result.max(0) as u64;
+            if result <= 0 || result as u64 >= left || !self.repeat(tid)? {
+                tid.set_result(if entry.moved > 0 { entry.moved as i64 } else { result });
+                return Ok(Served::Done);
+            }
+        }
+        let until = deadline(entry, &file.0, file.1);
+        Ok(if self.now >= until {
+            if entry.moved > 0 { Served::Return(entry.moved as i64) } else { fail(libc::EAGAIN) }
+        } else if !is_plain && ready([&file])[0] {
+            // It waits for something that poll(2) does not show, such as room at the receiver of a datagram.
+            Served::Wait(Wait::new(until.min(self.now + RETRY), Wakes::Signals))
+        } else {
+            Served::Wait(Wait { until, files: vec![file], also: Wakes::Signals })
+        })
+    }
+}
+
+/// The arguments with which a call transfers what it has not yet, and how much that is.
+fn rest_of(&Entry { call, moved, .. }: &Entry) -> Option<(Vec<(usize, u64)>, u64)> {
+    let (tid, [_, address, count, ..]) = (call.tid, call.arguments);
+    let mut header = Vec::new();
+    let (list, count) = match call.number {
+        libc::SYS_write | libc::SYS_sendto | libc::SYS_recvfrom => {
+            return Some((vec![(1, address.wrapping_add(moved)), (2, count - moved)], count - moved));
+        }
+        libc::SYS_writev => (address, count),
+        libc::SYS_sendmsg | libc::SYS_recvmsg => {
+            header = tid.read_words(address, size_of::<libc::msghdr>() / 8)?;
+            (header[2], header[3])
+        }
+        _ => return None,
+    };
+    let buffers = tid.read_words(list, 2 * count.min(libc::UIO_MAXIOV as u64) as usize)?;
+    let (mut end, mut next) = (0_u64, None);
+    for [start, length] in buffers.as_chunks().0 {
+        end = end.checked_add(*length)?;
+        next =
+            next.or_else(|| (end > moved).then(|| [start.wrapping_add(length - (end - moved)), end - moved]));
+    }
+    if moved == 0 {
+        return Some((Vec::new(), end));
+    }
+    // The rest goes buffer by buffer, as the stack may have no room for a copy of the list.
+    let copy = call.scratch(&[&next?[..], &header].concat())?;
+    if header.is_empty() {
+        return Some((vec![(1, copy), (2, 1)], end - moved));
+    }
+    // Control messages have gone with the first part.
+    tid.write_words(copy + 32, &[copy, 1, 0, 0])?;
+    Some((vec![(1, copy + 16)], end - moved))
+}

@@ -63,9 +63,13 @@ pub(super) fn perform(
     };
     let in_json = |path: &Path| serde_json::json!(path.display().to_string()).to_string();
     let [inside, outside] = [&job.place, folder.root()].map(in_json);
-    let (began, outcome) =
+    let (began, mut outcome): (u64, Outcome) =
         serde_json::from_str(&text.replace(&inside[1..inside.len() - 1], &outside[1..outside.len() - 1]))?;
     fs::remove_file(handover).and_then(|()| fs::remove_file(output))?;
+    if outcome.load.is_none() {
+        let what = "simulated programs inherit only a few variables, such as PATH and HOME; `env` in [cluster] sets others";
+        outcome.notes.push(what.to_owned());
+    }
     record.complete(began, &report, folder);
     record.write(folder.root()).map(|()| outcome)
 }

@@ -26,12 +26,12 @@ const STOPS: &[c_long] = &[
     SYS_getrusage, SYS_times, SYS_sysinfo, SYS_getrandom, SYS_sched_getaffinity, SYS_getcpu,
     SYS_wait4, SYS_waitid, SYS_pause, SYS_rt_sigsuspend, SYS_rt_sigtimedwait, SYS_ptrace,
     SYS_kill, SYS_tkill, SYS_tgkill, SYS_pidfd_send_signal, SYS_rt_sigqueueinfo, SYS_rt_tgsigqueueinfo,
-    SYS_semop, SYS_semtimedop, SYS_msgrcv, SYS_msgsnd, SYS_mq_timedsend, SYS_mq_timedreceive, SYS_io_submit,
+    SYS_semop, SYS_semtimedop, SYS_msgrcv, SYS_msgsnd, SYS_mq_timedsend, SYS_mq_timedreceive, SYS_io_submit, SYS_io_uring_setup,
 ];
 
 /// These fail as on a kernel without them, which programs are prepared for. The last three are futex_wake, futex_wait and
 /// futex_requeue.
-const MISSING: &[c_long] = &[SYS_io_uring_setup, SYS_rseq, SYS_futex_waitv, 454, 455, 456];
+const MISSING: &[c_long] = &[SYS_rseq, SYS_futex_waitv, 454, 455, 456];
 
 /// How often a call is attempted whose wait the simulator cannot watch, as for a lock.
 pub const RETRY: u64 = 2 * MILLI;
@@ -160,11 +160,10 @@ impl Simulation<'_> {
                 Ok(Served::Return(0))
             }
 
-            SYS_kill | SYS_pidfd_send_signal | SYS_rt_sigqueueinfo if b as c_int != 0 => {
-                self.send_signal(call, b, false)
+            SYS_kill | SYS_tkill | SYS_pidfd_send_signal | SYS_rt_sigqueueinfo if b as c_int != 0 => {
+                self.send_signal(call, b)
             }
-            SYS_tkill if b as c_int != 0 => self.send_signal(call, b, true),
-            SYS_tgkill | SYS_rt_tgsigqueueinfo if c as c_int != 0 => self.send_signal(call, c, true),
+            SYS_tgkill | SYS_rt_tgsigqueueinfo if c as c_int != 0 => self.send_signal(call, c),
             SYS_clone => self.clone_untraced(call),
             SYS_ptrace => self.ptrace(call),
             SYS_wait4 => self.wait_as_tracer(call).map_or_else(|| self.retry(call, NEVER, NEVER), Ok),
@@ -174,6 +173,12 @@ impl Simulation<'_> {
             SYS_semtimedop => self.retry(call, RETRY, after(d)),
             SYS_mq_timedsend | SYS_mq_timedreceive => {
                 self.refuse(tid, "uses POSIX message queues, which are not simulated")
+            }
+            // Most programs go on without it.
+            SYS_io_uring_setup => {
+                let process = self.process(tid)?;
+                process.denied_at = Some(process.steps);
+                Ok(fail(ENOSYS))
             }
             SYS_io_submit => self.refuse(tid, "uses asynchronous I/O (io_submit), which is not simulated"),
             _ => Ok(Served::Run),

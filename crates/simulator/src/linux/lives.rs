@@ -24,7 +24,8 @@ pub struct Signals {
 impl Signals {
     pub fn of(tid: Tid) -> Self {
         let status = text(tid, "status");
-        let set = |name| u64::from_str_radix(field(&status, name), 16).unwrap_or(0);
+        let status = &status[status.rfind("SigPnd:").unwrap_or(0)..];
+        let set = |name| u64::from_str_radix(field(status, name), 16).unwrap_or(0);
         let bit = |signal: c_int| 1_u64 << (signal - 1);
         let harmless = bit(libc::SIGCHLD) | bit(libc::SIGCONT) | bit(libc::SIGURG) | bit(libc::SIGWINCH);
         let unheard = set("SigBlk:") | set("SigIgn:") | harmless & !set("SigCgt:");
@@ -51,7 +52,11 @@ impl Simulation<'_> {
         if tid.is_process() {
             let clock = self.processes.get(&process).and_then(|process| process.clock.clone());
             let rng = Rng::new(self.rng.below(u64::MAX), "process");
-            self.processes.insert(tid, Process { parent, holds_parent: false, clock, rng, steps: 0 });
+            let ids = field(&text(tid, "status"), "NSpid:").split('\t').flat_map(str::parse).collect();
+            self.processes.insert(
+                tid,
+                Process { ids, parent, holds_parent: false, clock, rng, steps: 0, denied_at: None },
+            );
             process = tid;
         }
         // The first is `PIDFD_THREAD` of Linux 6.9, which works also when the main thread has ended.
@@ -189,20 +194,25 @@ impl Simulation<'_> {
         self.notice_all_signals();
     }
 
-    /// Any call that sends a signal. Its target has an id of another pid namespace, so the simulator looks who has got it.
-    pub fn send_signal(&mut self, call: &Call, signal: u64, is_for_thread: bool) -> Turn<Served> {
+    /// Any call that sends a signal. Its target has an id of the sender's pid namespace, so the simulator looks who has got it.
+    pub fn send_signal(&mut self, call: &Call, signal: u64) -> Turn<Served> {
         if self.complete(call.tid)? != 0 {
             return Ok(Served::Done);
         }
-        let process = self.thread(call.tid)?.process;
+        let target = call.arguments[0] as c_int;
+        let named =
+            self.processes.iter().filter(|(_, it)| it.ids.contains(&target)).map(|(process, _)| *process);
+        let mut named = Vec::from_iter(named);
+        let own = self.thread(call.tid)?.process;
+        if call.number == libc::SYS_tkill || self.process(own)?.ids.last() == Some(&target) {
+            named = vec![own];
+        }
         if signal as c_int == libc::SIGKILL {
             self.reap_all();
-        } else if !is_for_thread {
+        } else if named.is_empty() || call.number == libc::SYS_pidfd_send_signal {
             self.notice_all_signals();
-        } else if !self.notice_signals(process) {
-            for other in Vec::from_iter(self.processes.keys().copied()) {
-                self.notice_signals(other);
-            }
+        } else {
+            named.into_iter().for_each(|process| self.notice_signals(process));
         }
         Ok(Served::Done)
     }
@@ -218,8 +228,8 @@ impl Simulation<'_> {
         }
     }
 
-    /// Wakes the threads of a process that have a signal, and pauses or continues it. Returns whether it has any.
-    pub fn notice_signals(&mut self, process: Tid) -> bool {
+    /// Wakes the threads of a process that have a signal, and pauses or continues it.
+    pub fn notice_signals(&mut self, process: Tid) {
         let all = Vec::from_iter(self.threads_of(process).map(|tid| (tid, Signals::of(tid))));
         let (is_paused, mut was_paused) = (all.iter().any(|(_, signals)| signals.pause), false);
         for (tid, signals) in &all {
@@ -231,7 +241,6 @@ impl Simulation<'_> {
         if let Some(paused) = self.processes.get(&process).filter(|_| is_paused && !was_paused) {
             self.tell_tracer(paused.parent, process, nested::PAUSED);
         }
-        is_paused || all.iter().any(|(_, signals)| signals.are_pending)
     }
 
     /// Leaves the processes of nodes stopped and untraced, each thread before the call that it was about to make.

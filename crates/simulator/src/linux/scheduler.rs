@@ -24,6 +24,14 @@ const REST_EVERY: u64 = 32;
 const MOST_FREE_CALLS: u64 = 50_000;
 
 impl Thread {
+    /// Counts a stop, and returns for how long the thread has to sleep.
+    fn rest(&mut self, is_step: bool) -> u64 {
+        let (steps, free) = &mut self.streak;
+        (*steps, *free) = if is_step { (*steps + 1, 0) } else { (*steps, *free + 1) };
+        let excess = if is_step { steps.checked_sub(RESTLESS) } else { free.checked_sub(MOST_FREE_CALLS) };
+        if excess.is_some_and(|excess| excess.is_multiple_of(REST_EVERY)) { MILLI } else { 0 }
+    }
+
     fn is_ready(&self) -> bool {
         self.wait.is_none() && !self.is_paused && !self.is_dying
     }
@@ -105,7 +113,6 @@ impl Simulation<'_> {
 
     /// Runs a thread until it waits or is switched out.
     fn turn(&mut self, tid: Tid) -> Turn<()> {
-        let mut signal = 0;
         loop {
             if let Some(entry) = self.thread(tid)?.entry.take() {
                 self.finish(entry)?;
@@ -115,7 +122,7 @@ impl Simulation<'_> {
             }
             let clock = self.process(tid)?.clock.clone();
             clock.iter().for_each(|clock| clock.set(self.now));
-            tid.resume(std::mem::take(&mut signal));
+            tid.resume(std::mem::take(&mut self.thread(tid)?.signal));
             let stop = self.next_stop(tid);
             self.now += clock.map_or(0, |clock| clock.used());
             match stop? {
@@ -123,8 +130,14 @@ impl Simulation<'_> {
                 Stop::Call => return Ok(()),
                 Stop::Birth { holds_parent } => self.on_birth(tid, holds_parent)?,
                 Stop::Exec => self.on_exec(tid)?,
-                Stop::Signal(libc::SIGSEGV) if self.read_cycles(tid).is_some() => {}
-                Stop::Signal(number) => signal = number,
+                Stop::Signal(signal) => {
+                    let is_real = signal != libc::SIGSEGV || self.read_cycles(tid).is_none();
+                    let (now, thread) = (self.now, self.thread(tid)?);
+                    thread.signal = if is_real { signal } else { 0 };
+                    thread.wait = Some(thread.rest(false))
+                        .filter(|rest| *rest > 0)
+                        .map(|rest| Wait::new(now + rest, Wakes::Nothing));
+                }
                 Stop::Boundary | Stop::Interrupted => {}
             }
         }
@@ -139,13 +152,8 @@ impl Simulation<'_> {
         let is_for_tracer = origin == Origin::Tracer && self.thread(tid)?.tracer.is_some();
         let mut entry =
             Entry { call, began: self.now, is_for_tracer, has_waited: false, moved: 0, descriptor: None };
-        let (is_step, mut delay) = (self.is_step(&mut entry), calls::duration(&call));
-        let (steps, free) = &mut self.thread(tid)?.streak;
-        (*steps, *free) = if is_step { (*steps + 1, 0) } else { (*steps, *free + 1) };
-        let excess = if is_step { steps.checked_sub(RESTLESS) } else { free.checked_sub(MOST_FREE_CALLS) };
-        if excess.is_some_and(|excess| excess.is_multiple_of(REST_EVERY)) {
-            delay += MILLI;
-        }
+        let is_step = self.is_step(&mut entry);
+        let delay = calls::duration(&call) + self.thread(tid)?.rest(is_step);
         let mut goes_on = delay == 0;
         if is_step {
             self.now += STEP;

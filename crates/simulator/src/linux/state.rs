@@ -1,8 +1,8 @@
 //! What the simulator knows of threads and processes. Times are nanoseconds of the simulated monotonic clock.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
-use std::fs::{self, File};
-use std::io;
+use std::fs::File;
+use std::io::{self, Read as _};
 use std::os::fd::{AsRawFd as _, FromRawFd as _, OwnedFd};
 use std::rc::Rc;
 
@@ -46,6 +46,8 @@ pub struct Simulation<'a> {
 }
 
 pub struct Process {
+    /// Its id in each pid namespace that sees it.
+    pub ids: Vec<c_int>,
     /// The thread that has started it.
     pub parent: Tid,
     /// Whether that waits for its exec or its end.
@@ -53,6 +55,8 @@ pub struct Process {
     pub clock: Option<Rc<Page>>,
     pub rng: Rng,
     pub steps: u64,
+    /// After which of them it was denied io_uring.
+    pub denied_at: Option<u64>,
 }
 
 #[derive(Default)]
@@ -67,6 +71,8 @@ pub struct Thread {
     pub is_paused: bool,
     /// Whether a signal may be pending for it, blocked or not.
     pub is_signalled: bool,
+    /// The signal that it receives when it goes on, or 0.
+    pub signal: c_int,
     pub is_dying: bool,
     /// Its steps since it has last waited, and its calls since its last step.
     pub streak: (u64, u64),
@@ -204,8 +210,11 @@ impl<'a> Simulation<'a> {
 
 /// A thread's file in /proc; empty if it is gone.
 pub fn text(tid: Tid, name: &str) -> String {
-    let bytes = fs::read(tid.entry(format_args!("task/{}/{name}", tid.0))).unwrap_or_default();
-    String::from_utf8_lossy(&bytes).into_owned()
+    // With this much room, one read is enough.
+    let mut bytes = Vec::with_capacity(4096);
+    let _ = File::open(tid.entry(format_args!("task/{}/{name}", tid.0)))
+        .and_then(|file| file.take(u64::MAX).read_to_end(&mut bytes));
+    String::from_utf8(bytes).unwrap_or_else(|error| String::from_utf8_lossy(error.as_bytes()).into_owned())
 }
 
 /// The rest of the line that begins with `name`.

@@ -15,6 +15,8 @@ const TICKS_A_SECOND: u64 = 4;
 const LONGEST_SLEEP: u64 = 2;
 /// The CPU seconds without a call after which a thread counts as spinning.
 const LONGEST_COMPUTATION: u64 = 4;
+/// A process that fails because of a call makes fewer steps after it, to print its error.
+const LAST_WORDS: u64 = 32;
 /// The results by which the kernel says that a call was interrupted and may be repeated (linux/errno.h).
 const RESTARTS: std::ops::RangeInclusive<i64> = -516..=-512;
 const ALWAYS_RESTART: i64 = -513;
@@ -94,6 +96,12 @@ impl Simulation<'_> {
             }
         };
         if !libc::WIFSTOPPED(status) || status >> 16 == libc::PTRACE_EVENT_EXIT {
+            let process = self.process(tid)?;
+            let was_denied = process.denied_at.is_some_and(|step| process.steps < step + LAST_WORDS);
+            if was_denied && tid.subject().is_some_and(|status| status.0 != 0) {
+                return self
+                    .refuse(tid, "failed just after it had asked for io_uring, which is not simulated");
+            }
             self.on_death(tid, status);
             return Err(Halt::Gone);
         }

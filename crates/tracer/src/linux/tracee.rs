@@ -211,7 +211,8 @@ impl Tid {
         self.registers().map(|all| all.rax as i64)
     }
 
-    /// After a fork, the new thread. After an exec, the id that the thread had before it took that of its process.
+    /// After a fork, the new thread. After an exec, the id that the thread had before it took that of its process. Before an exit, the
+    /// status.
     pub fn subject(self) -> Option<Tid> {
         let mut subject = 0_u64;
         // SAFETY: the kernel writes one word.

@@ -33,12 +33,19 @@ pub(crate) fn schema() -> Json {
 
 /// Puts the ids of `cluster.at` in the place of the nodes, and removes what would start these. Returns whether there is that key.
 pub(crate) fn replace_nodes(root: &mut Table) -> bool {
+    // `[members]` will be refused, and its spares should not be called unknown besides.
+    let spares = root.table("members").and_then(|members| members.get("spare")).map(|it| it.node.val.clone());
+    let mut spares = if let Some(Val::List(spares)) = spares { spares } else { Vec::new() };
     let Some(cluster) = root.table_mut("cluster") else { return false };
     let Some(Entry { key_at, node, .. }) = cluster.get("at").cloned() else { return false };
     cluster.entries.retain(|entry| !OF_STARTED_NODES.contains(&&*entry.key) && !image::has_key(&entry.key));
     if let Val::Table(addresses) = &node.val {
         let id = |entry: &Entry| Node { val: Val::Text(entry.key.clone()), at: entry.key_at.clone() };
-        let node = Node { val: Val::List(addresses.entries.iter().map(id).collect()), at: node.at.clone() };
+        spares.retain(|spare| matches!(&spare.val, Val::Text(id) if addresses.get(id).is_none()));
+        let node = Node {
+            val: Val::List(addresses.entries.iter().map(id).chain(spares).collect()),
+            at: node.at.clone(),
+        };
         cluster.entries.retain(|entry| entry.key != "nodes");
         cluster.entries.insert(0, Entry { key: "nodes".to_owned(), key_at, node });
     }

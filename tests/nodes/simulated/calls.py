@@ -1,0 +1,140 @@
+"""Waits in every way that the simulator imitates, and prints what it has seen. The real kernel must give the same lines.
+
+Nothing here depends on how fast it runs: a wait only has to last at least as long as was asked.
+"""
+
+import ctypes
+import fcntl
+import multiprocessing
+import os
+import select
+import signal
+import socket
+import struct
+import subprocess
+import sys
+import tempfile
+import threading
+import time
+
+SHORT = 0.05
+libc = ctypes.CDLL(None, use_errno=True)
+
+
+class Alarm(Exception):
+    pass
+
+
+def ring(*_):
+    raise Alarm
+
+
+def waited(name, wait):
+    began = time.monotonic()
+    try:
+        result = wait()
+    except (OSError, Alarm) as error:
+        result = type(error).__name__
+    print(name, result, time.monotonic() - began >= SHORT * 0.8, flush=True)
+
+
+def later(action, wait):
+    timer = threading.Timer(SHORT, action)
+    timer.start()
+    try:
+        return wait()
+    finally:
+        timer.join()
+
+
+def waits(time_limit):
+    """Ways to wait for the returned socket."""
+    one, other = socket.socketpair()
+    one.setsockopt(socket.SOL_SOCKET, socket.SO_RCVTIMEO, struct.pack("qq", *divmod(int(time_limit * 1e6), 10**6)))
+    poll, epoll = select.poll(), select.epoll()
+    poll.register(one, select.POLLIN)
+    epoll.register(one, select.EPOLLIN)
+    return other, {
+        "select": lambda: len(select.select([one], [], [], time_limit)[0]),
+        "poll": lambda: len(poll.poll(time_limit * 1000)),
+        "epoll": lambda: len(epoll.poll(time_limit)),
+        "recv": lambda: one.recv(1),
+    }
+
+
+def timeouts_data_and_signals():
+    signal.signal(signal.SIGALRM, ring)
+    for name in waits(1)[1]:
+        other, ways = waits(SHORT)
+        waited(f"{name} times out", ways[name])
+        other, ways = waits(60)
+        waited(f"{name} is answered", lambda other=other, wait=ways[name]: later(lambda: other.send(b"x"), wait))
+    other, ways = waits(60)
+    ways |= {"sleep": lambda: time.sleep(60), "lock": threading.Event().wait, "pause": signal.pause}
+    for name, wait in ways.items():
+        waited(f"{name} is interrupted", lambda wait=wait: (signal.setitimer(signal.ITIMER_REAL, SHORT), wait()))
+    waited("lock times out", lambda: threading.Event().wait(SHORT))
+    signal.pthread_sigmask(signal.SIG_BLOCK, [signal.SIGUSR1])
+    waited("sigtimedwait", lambda: signal.sigtimedwait([signal.SIGUSR1], SHORT))
+    epoll = select.epoll()
+    epoll.register(libc.signalfd(-1, struct.pack("Q120x", 1 << signal.SIGUSR1 - 1), 0))
+    waited("signalfd", lambda: len(later(lambda: os.kill(os.getpid(), signal.SIGUSR1), epoll.poll)))
+    print("sigwait", signal.sigwait([signal.SIGUSR1]))
+
+
+def long_transfers():
+    parts = [b"a" * 7_000_001, b"", b"bc" * 3_000_000]
+    whole = b"".join(parts)
+    with socket.create_server(("127.0.0.1", 0)) as server:
+        one, other = socket.create_connection(server.getsockname()), server.accept()[0]
+    ways = {"send": lambda: one.send(whole), "writev": lambda: os.writev(one.fileno(), parts), "sendmsg": lambda: one.sendmsg(parts)}
+    for name, send in ways.items():
+        print(name, later(lambda: print(other.recv(len(whole), socket.MSG_WAITALL) == whole), send))
+
+
+def lost_requests():
+    with socket.create_server(("127.0.0.1", 0), backlog=0) as server, socket.create_connection(server.getsockname()):
+        waited("full backlog", lambda: socket.create_connection(server.getsockname(), SHORT))
+        waited("connects again", lambda: later(server.accept, lambda: socket.create_connection(server.getsockname()).send(b"x")))
+        print(server.accept()[0].recv(1))
+
+
+def timers():
+    timer = libc.timerfd_create(time.CLOCK_REALTIME, 0)
+
+    def expires():
+        libc.timerfd_settime(timer, 1, struct.pack("4q", 0, 0, *divmod(time.time_ns() + int(SHORT * 1e9), 10**9)), None)
+        return os.read(timer, 8)[0]
+
+    waited("timerfd", expires)
+    waited("timer_create", lambda: subprocess.call(["timeout", str(SHORT), "sleep", "60"]))
+    end = time.time() + SHORT
+    while time.time() < end:
+        pass
+
+
+def processes():
+    child = subprocess.Popen(["cat"], stdin=subprocess.PIPE, stdout=subprocess.PIPE, bufsize=0)
+    child.send_signal(signal.SIGSTOP)
+    child.stdin.write(b"x")
+    waited("paused", lambda: later(lambda: child.send_signal(signal.SIGCONT), lambda: child.stdout.read(1)))
+    waited("killed", lambda: later(lambda: os.kill(child.pid, signal.SIGKILL), child.wait))
+    for ending in ["os.execvp('false', ['false'])", "os.abort()", "os._exit(3)"]:
+        program = f"import os, threading, time; threading.Timer(0.01, lambda: {ending}).start(); time.sleep(60)"
+        print(ending, subprocess.call([sys.executable, "-c", program]), flush=True)
+    with multiprocessing.get_context("fork").Pool(2) as pool:
+        print(pool.map(abs, [-1, -2, -3]))
+
+
+def files():
+    with tempfile.NamedTemporaryFile(buffering=0) as one, open(one.name) as other:
+        for change in [lambda: None, lambda: one.write(b"x"), lambda: os.utime(one.name)]:
+            change()
+            print("the file is new", abs(os.stat(one.name).st_mtime - time.time()) < 60)
+        fcntl.flock(one, fcntl.LOCK_EX)
+        waited("flock", lambda: later(lambda: fcntl.flock(one, fcntl.LOCK_UN), lambda: fcntl.flock(other, fcntl.LOCK_EX)))
+
+
+for part in [timeouts_data_and_signals, long_transfers, lost_requests, timers, processes, files]:
+    part()
+print("done")

@@ -62,6 +62,7 @@ mod settle;
 mod setup;
 mod shrink;
 mod side_by_side;
+mod simulated;
 mod starters;
 mod support;
 mod systems;

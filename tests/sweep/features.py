@@ -262,14 +262,15 @@ MOMENTS = [
 ]
 OF_PROCESSES = " ".join(fault.name for fault in FAULTS if fault.name != "command") + " right-down-until-heal read-only from-restart"
 BACKENDS = [
-    Feature("local", 1, lambda p: None),
+    Feature("local", 0.5, lambda p: None),
+    Feature("simulated", 0.5, lambda p: None),
     # The packets of nodes on one host cannot be told apart.
     Feature("host", 0.4, on_a_host, unless="partition delay chaos corrupt-file corrupt-last-copy"),
     Feature("external", 3, lambda p: None, unless=f"{OF_PROCESSES} fronts convergence unique-ids exits-once"),
 ]
 
 
-def draw(seed: int, folder: Path) -> Plan:
+def draw(seed: int, folder: Path, simulate: bool = False) -> Plan:
     plan = Plan(Random(seed), folder)
     plan.store = {"notes": str(folder / "notes"), "clients": 5, "flaw": "", "flawed": [], "moment": ""}
     plan.workload = {
@@ -298,6 +299,6 @@ def draw(seed: int, folder: Path) -> Plan:
     one_of(FLAWS)
     if plan.store["flaw"] and not plan.has(f"{BAD_VERSIONS} read-only"):
         one_of(MOMENTS)
-    one_of(BACKENDS)
+    one_of([backend for backend in BACKENDS if backend.name == "simulated" or not simulate])
     plan.workload["load.duration"] = ms(plan.duration_s())
     return plan

@@ -59,11 +59,11 @@ def execute(binary: str, folder: Path, flags: list[str]) -> int | None:
     return None
 
 
-def perform(binary: str, seed: int, root: Path, keep: bool) -> Run:
-    plan = draw(seed, root / str(seed))
+def perform(binary: str, seed: int, root: Path, keep: bool, simulate: bool) -> Run:
+    plan = draw(seed, root / str(seed), simulate)
     plan.write()
     with running(plan) as flags:
-        code = execute(binary, plan.folder, flags)
+        code = execute(binary, plan.folder, ["--simulate"] if plan.has("simulated") else flags)
     try:
         results = json.loads((plan.folder / "results.json").read_text())
     except ValueError:
@@ -91,7 +91,8 @@ def describe(run: Run, binary: str) -> None:
         print(f"  {line}")
     for line in toml(plan.workload).splitlines():
         print(f"    {line}")
-    print(f"  again: .ci/sweep --binary {shlex.quote(binary)} --seeds {seed}..{seed} --keep results/sweep\n", flush=True)
+    flag = " --simulate" if plan.has("simulated") else ""
+    print(f"  again: .ci/sweep --binary {shlex.quote(binary)} --seeds {seed}..{seed}{flag} --keep results/sweep\n", flush=True)
 
 
 def summarize(runs: list[Run]) -> bool:
@@ -124,6 +125,7 @@ def main() -> int:
     parser.add_argument("--seeds", type=seeds, default="1..100", metavar="FROM..TO", help="both included (default: %(default)s)")
     parser.add_argument("--jobs", type=int, default=3 * len(os.sched_getaffinity(0)), help="default: three for each CPU")
     parser.add_argument("--keep", type=Path, metavar="DIR", help="keep all runs, in a new folder below this one")
+    parser.add_argument("--simulate", action="store_true", help="simulate the time of all runs, not only of those that draw it")
     args = parser.parse_args()
     if not (found := shutil.which(args.binary)):
         parser.error(f"there is no program {args.binary}; name the harness with --binary")
@@ -142,8 +144,9 @@ def main() -> int:
     print(f"The seeds {args.seeds[0]}..{args.seeds[-1]} run in {root}.\n", flush=True)
     runs: list[Run] = []
     pool = ThreadPoolExecutor(args.jobs)
+    keep = bool(args.keep)
     try:
-        for run in pool.map(lambda seed: None if STOPPING.is_set() else perform(binary, seed, root, bool(args.keep)), args.seeds):
+        for run in pool.map(lambda seed: None if STOPPING.is_set() else perform(binary, seed, root, keep, args.simulate), args.seeds):
             if run is None or STOPPING.is_set():
                 summarize(runs)
                 return 130

@@ -1,0 +1,180 @@
+//! `--simulate` and `harness replay`.
+
+use std::fs;
+use std::path::Path;
+
+use nix::sys::signal::Signal;
+use regex::Regex;
+
+use crate::support::{Ended, Lab, Running, Spec, cases, javascript, python, shipped};
+
+const FLAGS: [&str; 3] = ["--simulate", "--json", "--quiet"];
+
+fn start(lab: &Lab, name: &str, folder: &Path, flags: &[&str]) -> Running {
+    let mut command = lab.command();
+    command.arg(name).arg(folder).args(flags);
+    lab.start_command(command)
+}
+
+fn replay(lab: &Lab, flags: &[&str]) -> Ended {
+    start(lab, "replay", &lab.folder(), flags).wait()
+}
+
+fn outage() -> Spec {
+    Spec::new("outage").fault("500ms", "1s", "kill = \"B\"")
+}
+
+/// The bundled node, after a line of the shell.
+fn after(line: &str) -> Spec {
+    Spec {
+        head: format!("sh -c {} sh {{{{ node }}}}", shell_words::quote(&format!("{line}\nexec \"$@\""))),
+        ..outage()
+    }
+}
+
+fn is_repeatable(spec: Spec) {
+    let run = |seed| {
+        let (lab, ended) = spec.run_with(&[&FLAGS[..], &["--seed", seed]].concat());
+        let results = ended.expect_code(0).json();
+        assert!(
+            results["simulated"] == true && results["notes"].to_string().contains("data races and slow code"),
+            "{results}"
+        );
+        fs::read(lab.history()).unwrap()
+    };
+    let first = run("1");
+    assert!(first == run("1") && first != run("2"));
+}
+
+fn is_replayed(workload: &str, flags: &[&str]) {
+    let lab = Lab::new("replayed");
+    let short = ["--set", "name=replayed", "--set", "load.rate=20", "--seed", "1"];
+    lab.start_file(&shipped(workload), &[&FLAGS, &short[..], flags].concat()).wait().expect_code(0);
+    assert!(replay(&lab, &[]).expect_code(0).stdout.contains("The replay was verified"));
+}
+
+cases!(#[ignore = "slow tier: needs namespaces and the programs of the nodes"] the_seed_decides {
+in_python => is_repeatable(Spec { node: python("threading_ok.py"), durability: "memory", ..Spec::new("python") }),
+with_a_partition_and_a_pause => is_repeatable(outage().fault("200ms", "1500ms", r#"partition = [["A"], ["B", "C"]]"#).fault("1s", "500ms", r#"pause = "C""#)),
+with_a_power_loss_and_a_clock => is_repeatable(Spec::new("traced").fault("1s", "300ms", r#"power-loss = { node = "B", torn = true }"#).fault("500ms", "1s", r#"clock = { node = "A", jump = "+2s" }"#)),
+in_javascript => is_replayed("quorum/lab/outage.toml", &["--node", &javascript("quorum/quorum_ok.js")]),
+behind_the_router => is_replayed("maelstrom/broadcast.toml", &[]),
+with_etcd => is_replayed("etcd/outage.toml", &[]),
+with_redis_and_its_driver => is_replayed("redis/outage.toml", &[]),
+});
+
+#[test]
+#[ignore = "slow tier: needs namespaces and python3"]
+fn calls_do_what_they_do_in_real_time() {
+    let probe = python("simulated/calls.py");
+    let (lab, ended) = after(&format!("[ {{{{ id }}}} != A ] || {probe} >seen")).run_with(&FLAGS);
+    ended.expect_code(0);
+    let real =
+        String::from_utf8(lab.command_for("sh").args(["-c", &probe]).output().unwrap().stdout).unwrap();
+    assert!(real.ends_with("done\n"), "{real}");
+    assert_eq!(fs::read_to_string(lab.folder().join("nodes/A/seen")).unwrap(), real);
+}
+
+fn is_refused(line: &str, why: &str) {
+    let results = after(&format!("(sleep 1; {line}) &"))
+        .bug("no-tick")
+        .lab()
+        .start(&FLAGS)
+        .wait()
+        .expect_code(4)
+        .json();
+    let what = results["failures"][0]["what"].as_str().unwrap();
+    assert!(what.contains(why) && what.contains("of node"), "{what}");
+    assert_eq!(results["verdict"], "unknown");
+}
+
+cases!(#[ignore = "slow tier: needs namespaces and python3"] there_is_no_verdict {
+if_a_program_spins => is_refused("while :; do :; done", "a loop that spins"),
+if_it_sleeps_in_the_kernel => is_refused("mkfifo pipe; cat pipe", "waits in a way that is not simulated"),
+if_it_needs_io_uring => is_refused("python3 -c 'import ctypes; exit(ctypes.CDLL(None).syscall(425, 1, 0))'", "io_uring"),
+});
+
+#[test]
+#[ignore = "slow tier: needs namespaces"]
+fn a_replay_says_what_has_changed_or_where_it_diverged() {
+    let beside = tempfile::tempdir().unwrap();
+    let [script, hidden] = ["part.sh", "hidden"].map(|name| beside.path().join(name));
+    fs::write(&script, format!("[ ! -e {} ] || sleep 1\n", hidden.display())).unwrap();
+    let (lab, ended) = after(&format!(". {}", script.display())).bug("no-catch-up").run_with(&FLAGS);
+    ended.expect_code(1);
+    let fails = |why: &str| {
+        let ended = replay(&lab, &[]);
+        assert!(ended.expect_code(4).stderr.contains(why) && ended.stdout.is_empty(), "{ended:?}");
+    };
+    let longer = [
+        (script, "part.sh has changed"),
+        (lab.folder().join("workload.toml"), "workload.toml has changed"),
+        (lab.history(), "of history.jsonl"),
+    ];
+    for (file, why) in longer {
+        let was = fs::read_to_string(&file).unwrap();
+        fs::write(&file, format!("{was}#\n")).unwrap();
+        fails(why);
+        fs::write(&file, was).unwrap();
+    }
+    replay(&lab, &[]).expect_code(1);
+    fs::write(hidden, "").unwrap();
+    fails("the replay diverged at 0.0");
+}
+
+#[test]
+#[ignore = "slow tier: needs namespaces"]
+fn nodes_stay_frozen_and_untraced_until_the_replay_ends() {
+    let (lab, _) = outage().bug("no-catch-up").run_with(&FLAGS);
+    for (moment, nodes, signal) in [("1s", "AC", Signal::SIGINT), ("violation", "ABC", Signal::SIGKILL)] {
+        let mut running = start(&lab, "replay", &lab.folder(), &["--stop-at", moment]);
+        let printed = || fs::read_to_string(lab.dir.path().join("stdout")).unwrap();
+        running.until("it has stopped", || printed().contains("Ctrl-C"));
+        let text = printed();
+        let found = Vec::from_iter(Regex::new(r"(\w)  pid (\d+)").unwrap().captures_iter(&text));
+        assert_eq!(found.iter().map(|it| &it[1]).collect::<String>(), nodes, "{text}");
+        let statuses = || found.iter().flat_map(|it| fs::read_to_string(format!("/proc/{}/status", &it[2])));
+        assert_eq!(
+            statuses().filter(|it| it.contains("T (stopped)") && it.contains("TracerPid:\t0")).count(),
+            nodes.len()
+        );
+        let files = Path::new(
+            text.lines().find_map(|line| line.strip_prefix("Their files and logs are in ")).unwrap(),
+        );
+        assert!(files.join("A.log").is_file());
+        running.signal(signal);
+        running.wait();
+        lab.nothing_left();
+        assert!(statuses().count() == 0 && !files.exists());
+    }
+    for moment in ["1h", "op:9999999"] {
+        replay(&lab, &["--stop-at", moment]).expect_code(2);
+    }
+}
+
+#[test]
+#[ignore = "slow tier: needs namespaces"]
+fn a_hunt_ends_with_a_run_that_fails_every_time() {
+    let lab = Spec { settle: "2s", ..outage() }.bug("no-tick").lab();
+    let ended = start(
+        &lab,
+        "hunt",
+        &lab.file(),
+        &[&FLAGS[..], &["--fail-fast", "--shrink-for=40s", "--jobs=1"]].concat(),
+    )
+    .wait();
+    let finding = ended.expect_code(1).json()["findings"][0].clone();
+    assert!(finding["needs"].as_str().is_some_and(|needs| needs.ends_with("in real time")), "{finding}");
+    start(&lab, "replay", Path::new(finding["results"].as_str().unwrap()), &[]).wait().expect_code(1);
+}
+
+#[test]
+fn what_cannot_be_simulated_or_replayed_is_refused() {
+    let lab = outage().lab();
+    for flag in ["--isolation=auto", "--set=cluster.host-network=true", "--hosts=A=one,B=two,C=three"] {
+        let ended = lab.start(&["--simulate", flag]).wait();
+        assert!(ended.expect_code(2).stderr.contains("--simulate does not work with"), "{ended:?}");
+    }
+    lab.run(&["--node", "false"]).expect_code(4);
+    assert!(replay(&lab, &[]).expect_code(2).stderr.contains("ran in real time"));
+}

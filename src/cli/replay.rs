@@ -68,7 +68,9 @@ fn perform(args: &ReplayArgs) -> Result<u8, (u8, String)> {
     let Some(ns) = stop_at else {
         if !args.quiet {
             print(&table::render(&results, &Style::stdout(), false));
-            print(&format!("The replay was verified: all {same} are those of the run."));
+            print(&format!(
+                "The replay was verified: all {same} are those of the run.\nThe report above is the one that the run has stored."
+            ));
         }
         return Ok(results.exit_code);
     };
@@ -90,6 +92,7 @@ fn load(args: &ReplayArgs) -> Result<(Results, Original, Option<u64>), String> {
     let expected = "expected the folder of a run that was made with --simulate";
     let folder = folder_of_run(&args.run, expected)?;
     let results = Results::read(folder).map_err(|error| error.to_string())?;
+    let results = Results { folder: Some(folder.display().to_string()), ..results };
     if !results.simulated {
         return Err(format!("{} ran in real time, which cannot be repeated; {expected}", folder.display()));
     }
@@ -137,7 +140,7 @@ fn nodes(replay: &Replay) -> String {
     let line = |Frozen { node, pid, command }| format!("  {node}  pid {pid}  {}\n", command.trim());
     let lines: String = replay.frozen().into_iter().map(line).collect();
     format!(
-        "{}Their files and logs are in {}\nLook at one with `gdb -p PID` or `py-spy dump --nonblocking -p PID`. Ctrl-C ends them and removes the files.",
+        "{}Their files and logs are in {}\nLook at one with either of these:\n  gdb -iex 'set sysroot /' /proc/PID/exe PID\n  py-spy dump --nonblocking -p PID\nCtrl-C ends them and removes the files.",
         if lines.is_empty() { "No node has a process at this moment.\n" } else { &lines },
         replay.nodes().display()
     )

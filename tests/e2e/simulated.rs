@@ -59,6 +59,7 @@ with_a_partition_and_a_pause => is_repeatable(outage().fault("200ms", "1500ms", 
 with_a_power_loss_and_a_clock => is_repeatable(Spec::new("traced").fault("1s", "300ms", r#"power-loss = { node = "B", torn = true }"#).fault("500ms", "1s", r#"clock = { node = "A", jump = "+2s" }"#)),
 in_javascript => is_replayed("quorum/lab/outage.toml", &["--node", &javascript("quorum/quorum_ok.js")]),
 behind_the_router => is_replayed("maelstrom/broadcast.toml", &[]),
+at_a_terminal => is_replayed("broadcast/silent-peer.toml", &["--set", "load.rate=90"]),
 with_etcd => is_replayed("etcd/outage.toml", &[]),
 with_redis_and_its_driver => is_replayed("redis/outage.toml", &[]),
 });

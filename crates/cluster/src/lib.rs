@@ -59,7 +59,7 @@ pub use handle::Cluster;
 pub use local::list_descendants;
 pub use log::{Forbidden, LogLine, LogStats, LoggedError, MAX_LINE_BYTES, Mark, RING_LINES};
 pub use nix::sys::signal::Signal;
-pub use process::{NODE_VARIABLE, Process, ProcessTable};
+pub use process::{NODE_VARIABLE, Process, ProcessTable, family};
 pub use tracing::{Change, Tracing};
 
 /// Number of last log lines in [`NodeEvent::Exited`].

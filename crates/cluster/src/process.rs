@@ -202,7 +202,7 @@ pub(crate) fn listed_children(_pid: Pid) -> Option<Vec<Pid>> {
 /// A process and its descendants, parents first, without reading the whole table. `None`: they cannot be listed, or one has ended
 /// meanwhile.
 #[cfg(target_os = "linux")]
-pub(crate) fn family(root: Pid) -> Option<Vec<Process>> {
+pub fn family(root: Pid) -> Option<Vec<Process>> {
     let mut found = vec![lookup(root)?];
     let mut next = 0;
     while let Some(parent) = found.get(next).map(|process| process.pid) {
@@ -213,7 +213,7 @@ pub(crate) fn family(root: Pid) -> Option<Vec<Process>> {
 }
 
 #[cfg(not(target_os = "linux"))]
-pub(crate) fn family(_root: Pid) -> Option<Vec<Process>> {
+pub fn family(_root: Pid) -> Option<Vec<Process>> {
     None
 }
 

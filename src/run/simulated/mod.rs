@@ -49,7 +49,7 @@ pub(super) fn perform(
     // A simulation may end before it has made one.
     fs::File::options().create(true).append(true).open(folder.history())?;
     let void = |why| Ok(Outcome { void: Some(why), ..Outcome::default() });
-    let report = match report {
+    let mut report = match report {
         Ok(Some(report)) => report,
         Ok(None) => return Ok(Outcome::default()),
         Err(why) => return void(why),
@@ -70,6 +70,9 @@ pub(super) fn perform(
         let what = "simulated programs inherit only a few variables, such as PATH and HOME; `env` in [cluster] sets others";
         outcome.notes.push(what.to_owned());
     }
+    // They run outside the simulation, but the stored verdict is theirs.
+    let checkers = workload.checkers.iter().flat_map(|it| it.command.iter().map(|word| it.dir.join(word)));
+    report.inputs.extend(checkers.map(|path| path.display().to_string()));
     record.complete(began, &report, folder);
     record.write(folder.root()).map(|()| outcome)
 }

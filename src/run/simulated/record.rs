@@ -54,6 +54,8 @@ impl Record {
             env: VARIABLES
                 .iter()
                 .filter_map(|name| Some(((*name).to_owned(), std::env::var(name).ok()?)))
+                // Whether Python writes its caches depends on what ran before.
+                .chain([("PYTHONDONTWRITEBYTECODE".to_owned(), "1".to_owned())])
                 .collect(),
             cwd: std::env::current_dir()?,
             // Programs that read JSON as floating-point numbers would change a longer one.

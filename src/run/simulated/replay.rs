@@ -51,11 +51,12 @@ impl Original {
         };
         let expected = "expected the files of a simulated run that came to its end";
         let original = read().map_err(|error| format!("{}: {error}; {expected}", file.display()))?;
-        let missing = [HISTORY, simulator::SCHEDULE]
-            .map(|name| folder.join(name))
-            .into_iter()
-            .find(|file| !file.is_file());
-        missing.map_or(Ok(original), |file| Err(format!("{} is missing; {expected}", file.display())))
+        let [history, schedule] = [HISTORY, simulator::SCHEDULE].map(|name| folder.join(name));
+        let is_whole = schedule.metadata().is_ok_and(|about| about.len() == original.record.steps);
+        let wrong = (!history.is_file()).then_some(history).or((!is_whole).then_some(schedule));
+        wrong.map_or(Ok(original), |file| {
+            Err(format!("{} is missing or incomplete; {expected}", file.display()))
+        })
     }
 
     /// `stop_at`: a time of the history, in ns. `None`: the user has interrupted it.
@@ -163,7 +164,11 @@ impl Replay {
             Some(Frozen { node: node.to_owned(), pid, command: words(pid, "cmdline")?.replace('\0', " ") })
         };
         let mut all = Vec::from_iter(
-            cluster::list_descendants(self.session.pid().cast_signed()).into_iter().filter_map(frozen),
+            cluster::family(self.session.pid().cast_signed())
+                .into_iter()
+                .flatten()
+                .map(|process| process.pid)
+                .filter_map(frozen),
         );
         all.sort_by(|one, other| one.node.cmp(&other.node));
         all

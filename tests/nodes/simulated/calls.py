@@ -92,6 +92,12 @@ def long_transfers():
         print(name, later(lambda: print(other.recv(len(whole), socket.MSG_WAITALL) == whole), send))
 
 
+def terminal():
+    master, slave = os.openpty()
+    with open(master, "rb") as reader:
+        print(later(lambda: os.write(slave, b"line\n" * 30_000), lambda: reader.read(180_000) == b"line\r\n" * 30_000))
+
+
 def lost_requests():
     with socket.create_server(("127.0.0.1", 0), backlog=0) as server, socket.create_connection(server.getsockname()):
         waited("full backlog", lambda: socket.create_connection(server.getsockname(), SHORT))
@@ -104,7 +110,9 @@ def timers():
 
     def expires():
         libc.timerfd_settime(timer, 1, struct.pack("4q", 0, 0, *divmod(time.time_ns() + int(SHORT * 1e9), 10**9)), None)
-        return os.read(timer, 8)[0]
+        copy = os.dup(timer)
+        os.close(timer)
+        return os.read(copy, 8)[0]
 
     waited("timerfd", expires)
     waited("timer_create", lambda: subprocess.call(["timeout", str(SHORT), "sleep", "60"]))
@@ -128,13 +136,14 @@ def processes():
 
 def files():
     with tempfile.NamedTemporaryFile(buffering=0) as one, open(one.name) as other:
-        for change in [lambda: None, lambda: one.write(b"x"), lambda: os.utime(one.name)]:
+        for change in [lambda: None, lambda: one.write(b"x"), lambda: os.utime(one.name), lambda: os.truncate(one.name, 9)]:
             change()
-            print("the file is new", abs(os.stat(one.name).st_mtime - time.time()) < 60)
+            print("the file is new", [abs(moment - time.time()) < 60 for moment in os.stat(one.name)[7:]])
+        later(lambda: one.write(b"x" * 99), lambda: list(iter(lambda: os.path.getsize(one.name) > 9, True)))
         fcntl.flock(one, fcntl.LOCK_EX)
         waited("flock", lambda: later(lambda: fcntl.flock(one, fcntl.LOCK_UN), lambda: fcntl.flock(other, fcntl.LOCK_EX)))
 
 
-for part in [timeouts_data_and_signals, long_transfers, lost_requests, timers, processes, files]:
+for part in [timeouts_data_and_signals, long_transfers, terminal, lost_requests, timers, processes, files]:
     part()
 print("done")

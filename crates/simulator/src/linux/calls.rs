@@ -8,6 +8,7 @@ use libc::*;
 use tracer::ptrace::{Call, Filter, If, Tid};
 
 use super::clock::{self, EPOCH};
+use super::files;
 use super::scheduler::STEP;
 use super::state::{Entry, MICRO, MILLI, NEVER, SECOND, Served, Simulation, Turn, Wait, Wakes, fail};
 use super::transfers::Kind;
@@ -17,11 +18,12 @@ const STOPS: &[c_long] = &[
     SYS_futex, SYS_read, SYS_write, SYS_recvfrom, SYS_sendto, SYS_epoll_wait, SYS_epoll_pwait, SYS_epoll_pwait2,
     SYS_poll, SYS_ppoll, SYS_select, SYS_pselect6,
     SYS_readv, SYS_writev, SYS_recvmsg, SYS_sendmsg, SYS_recvmmsg, SYS_sendmmsg, SYS_sendfile, SYS_pwrite64, SYS_pwritev,
-    SYS_accept, SYS_accept4, SYS_bind, SYS_connect,
+    SYS_pwritev2, SYS_accept, SYS_accept4, SYS_bind, SYS_listen, SYS_connect,
     SYS_open, SYS_openat, SYS_execve, SYS_execveat, SYS_utimensat, SYS_fsync, SYS_fdatasync, SYS_flock,
-    SYS_rename, SYS_renameat, SYS_renameat2,
+    SYS_rename, SYS_renameat, SYS_renameat2, SYS_mkdir, SYS_mkdirat, SYS_rmdir, SYS_unlink, SYS_unlinkat, SYS_link, SYS_linkat,
+    SYS_stat, SYS_lstat, SYS_fstat, SYS_newfstatat, SYS_statx, SYS_access,
     SYS_nanosleep, SYS_clock_nanosleep, SYS_sched_yield, SYS_clock_gettime, SYS_gettimeofday, SYS_time,
-    SYS_timerfd_create, SYS_timerfd_settime, SYS_timerfd_gettime, SYS_timer_settime, SYS_timer_gettime, SYS_timer_delete,
+     SYS_timerfd_settime, SYS_timerfd_gettime, SYS_timer_settime, SYS_timer_gettime, SYS_timer_delete,
     SYS_setitimer, SYS_getitimer, SYS_alarm,
     SYS_getrusage, SYS_times, SYS_sysinfo, SYS_getrandom, SYS_sched_getaffinity, SYS_getcpu,
     SYS_wait4, SYS_waitid, SYS_pause, SYS_rt_sigsuspend, SYS_rt_sigtimedwait, SYS_ptrace,
@@ -57,6 +59,8 @@ pub fn install_filter() -> io::Result<()> {
     MISSING.iter().for_each(|number| filter.rule((*number, &[]), SECCOMP_RET_ERRNO | ENOSYS as u32));
     // It succeeds, and the thread stays on its core.
     filter.rule((SYS_sched_setaffinity, &[]), SECCOMP_RET_ERRNO);
+    // A corked socket would send by a real timer.
+    filter.rule((SYS_setsockopt, &[If::Is(1, IPPROTO_TCP), If::Is(2, TCP_CORK)]), SECCOMP_RET_ERRNO);
     filter.install()
 }
 
@@ -90,19 +94,24 @@ impl Simulation<'_> {
             SYS_read | SYS_readv | SYS_write | SYS_writev => {
                 entry.descriptor = self.descriptor(tid, arguments[0]);
                 entry.descriptor.as_ref().is_some_and(|it| match it.kind {
-                    Kind::Stream => true,
+                    Kind::Stream | Kind::Terminal(_) | Kind::Master => true,
                     Kind::File => matches!(number, SYS_write | SYS_writev),
                     Kind::Kernel | Kind::Random => false,
                 })
             }
-            SYS_open | SYS_openat | SYS_execve | SYS_ptrace | SYS_getrandom | SYS_sysinfo => false,
+            SYS_open => arguments[1] as c_int & O_CREAT != 0,
+            SYS_openat => arguments[2] as c_int & O_CREAT != 0,
+            // The first program makes folders for whatever is mounted on the machine.
+            SYS_mkdir | SYS_mkdirat | SYS_rmdir | SYS_unlink | SYS_unlinkat => !self.is_of_first(tid),
+            SYS_stat | SYS_lstat | SYS_fstat | SYS_newfstatat | SYS_statx | SYS_access => false,
+            SYS_execve | SYS_ptrace | SYS_getrandom | SYS_sysinfo => false,
             _ => STOPS.contains(&number),
         }
     }
 
     pub fn serve(&mut self, entry: &mut Entry) -> Turn<Served> {
         let (call, began, now) = (&entry.call.clone(), entry.began, self.now);
-        let (tid, [a, b, c, d, ..]) = (call.tid, call.arguments);
+        let (tid, [a, b, c, d, e, _]) = (call.tid, call.arguments);
         let after = |address| began.saturating_add(clock::read_time(tid, address, 1));
         let store = |address, words: &[u64], result: u64| {
             let is_stored = address == 0 || tid.write_words(address, words).is_some();
@@ -113,16 +122,23 @@ impl Simulation<'_> {
             SYS_read | SYS_readv | SYS_recvfrom | SYS_recvmsg | SYS_recvmmsg | SYS_accept | SYS_accept4 => {
                 self.transfer(entry, POLLIN)
             }
-            SYS_write | SYS_writev | SYS_pwrite64 | SYS_pwritev | SYS_sendto | SYS_sendmsg | SYS_sendmmsg
-            | SYS_sendfile => self.transfer(entry, POLLOUT),
+            SYS_write | SYS_writev | SYS_pwrite64 | SYS_pwritev | SYS_pwritev2 | SYS_sendto | SYS_sendmsg
+            | SYS_sendmmsg | SYS_sendfile => self.transfer(entry, POLLOUT),
             SYS_epoll_wait | SYS_epoll_pwait | SYS_epoll_pwait2 | SYS_poll | SYS_ppoll | SYS_select
             | SYS_pselect6 => self.poll(entry),
             SYS_bind | SYS_connect => self.bind_or_connect(entry),
+            SYS_listen => {
+                self.borrow(tid, a).map(|socket| self.sockets.choose_port(&socket));
+                Ok(Served::Run)
+            }
 
             SYS_open => self.open(tid, AT_FDCWD, a, b as c_int),
             SYS_openat => self.open(tid, a as c_int, b, c as c_int),
             SYS_execve => self.open(tid, AT_FDCWD, a, O_RDONLY).and_then(|_| self.exec(tid)),
             SYS_execveat => self.exec(tid),
+            SYS_stat | SYS_lstat | SYS_fstat => self.stat(tid, b, files::STAT),
+            SYS_newfstatat => self.stat(tid, c, files::STAT),
+            SYS_statx => self.stat(tid, e, files::STATX),
             SYS_utimensat => self.touch(call),
             // Nothing here outlives the real machine.
             SYS_fsync | SYS_fdatasync if self.descriptor(tid, a).is_some_and(|it| it.kind == Kind::File) => {
@@ -139,18 +155,14 @@ impl Simulation<'_> {
             }
             SYS_gettimeofday => store(b, &[0], 0).and(store(a, &clock::parts(EPOCH + now, MICRO), 0)),
             SYS_time => store(a, &[(EPOCH + now) / SECOND], (EPOCH + now) / SECOND),
-            SYS_timerfd_create | SYS_timerfd_settime | SYS_timerfd_gettime | SYS_timer_settime
-            | SYS_timer_gettime | SYS_timer_delete | SYS_setitimer | SYS_getitimer | SYS_alarm => {
-                self.timer(call)
-            }
+            SYS_timerfd_settime | SYS_timerfd_gettime | SYS_timer_settime | SYS_timer_gettime
+            | SYS_timer_delete | SYS_setitimer | SYS_getitimer | SYS_alarm => self.timer(call),
 
             SYS_getrusage => store(b, &[0; size_of::<rusage>() / 8], 0),
             SYS_times => store(a, &[0; 4], now / (10 * MILLI)),
-            SYS_sysinfo => store(
-                a,
-                &[now / SECOND, 0, 0, 0, super::files::MEMORY, super::files::MEMORY, 0, 0, 0, 0, 1, 0, 0, 1],
-                0,
-            ),
+            SYS_sysinfo => {
+                store(a, &[now / SECOND, 0, 0, 0, files::MEMORY, files::MEMORY, 0, 0, 0, 0, 1, 0, 0, 1], 0)
+            }
             SYS_getrandom => self.random(tid, a, b),
             // With one CPU, runtimes do not spin while they wait for another thread.
             SYS_sched_getaffinity if b >= 8 => store(c, &[1], 8),

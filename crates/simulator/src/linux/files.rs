@@ -18,12 +18,28 @@ use super::transfers::Kind;
 /// The bytes of memory that the machine seems to have, all free.
 pub const MEMORY: u64 = 8 << 30;
 
+/// The indices of words in the result of a call: the inode, and the times of the last write, the last change and others.
+type Layout = (usize, [usize; 4]);
+pub const STAT: Layout = (1, [11, 13, 9, 9]);
+pub const STATX: Layout = (4, [14, 12, 8, 10]);
+
 impl Simulation<'_> {
     pub fn open(&mut self, tid: Tid, folder: c_int, name: u64, flags: c_int) -> Turn<Served> {
         let mut path = PathBuf::from(&*String::from_utf8_lossy(&tid.read_path(name).unwrap_or_default()));
         // A JVM would look at the files of all others on the machine.
         if path.to_string_lossy().starts_with("/tmp/hsperfdata_") {
             return Ok(fail(libc::EACCES));
+        }
+        if flags & (libc::O_WRONLY | libc::O_TRUNC | libc::O_DIRECTORY | libc::O_PATH) == 0 {
+            if path.is_relative() {
+                let link = if folder == libc::AT_FDCWD { "cwd".to_owned() } else { format!("fd/{folder}") };
+                path = fs::read_link(tid.entry(link)).unwrap_or_default().join(path);
+            }
+            if !path.starts_with(&self.job.place)
+                && !["/proc", "/sys", "/dev"].iter().any(|it| path.starts_with(it))
+            {
+                self.inputs.insert(path.display().to_string());
+            }
         }
         if flags & (libc::O_CREAT | libc::O_TRUNC) != 0 {
             let fd = self.complete(tid)?;
@@ -37,17 +53,6 @@ impl Simulation<'_> {
                 .filter(|it| nix::sys::stat::fstat(&it.file).is_ok_and(is_new))
                 .inspect(|it| self.stamp(&it.file));
             return Ok(Served::Done);
-        }
-        if flags & (libc::O_ACCMODE | libc::O_DIRECTORY | libc::O_PATH) == libc::O_RDONLY {
-            if path.is_relative() {
-                let link = if folder == libc::AT_FDCWD { "cwd".to_owned() } else { format!("fd/{folder}") };
-                path = fs::read_link(tid.entry(link)).unwrap_or_default().join(path);
-            }
-            if !path.starts_with(&self.job.place)
-                && !["/proc", "/sys", "/dev"].iter().any(|it| path.starts_with(it))
-            {
-                self.inputs.insert(path.display().to_string());
-            }
         }
         Ok(Served::Run)
     }
@@ -63,6 +68,31 @@ impl Simulation<'_> {
     fn stamp(&self, file: &File) {
         // Only the owner may do that.
         let _ = file.set_modified(SystemTime::UNIX_EPOCH + Duration::from_nanos(EPOCH + self.now));
+    }
+
+    /// Hides the real times of a file that has changed in the simulation. A change that was not [stamped](Self::stamp) gets the time at
+    /// which it was first seen.
+    pub fn stat(&mut self, tid: Tid, address: u64, (inode, times): Layout) -> Turn<Served> {
+        // The first program does not compare them with its clock, and looks at many files.
+        if self.is_of_first(tid) {
+            return Ok(Served::Run);
+        }
+        let Some(mut words) = (self.complete(tid)? == 0).then(|| tid.read_words(address, 16)).flatten()
+        else {
+            return Ok(Served::Done);
+        };
+        let [mut written, changed, ..] = times.map(|at| [words[at], words[at + 1]]);
+        if changed >= self.real_start {
+            if (self.real_start..=changed).contains(&written) {
+                written = clock::parts(
+                    EPOCH + *self.first_seen.entry((words[inode], written)).or_insert(self.now),
+                    1,
+                );
+            }
+            times.iter().for_each(|at| words[*at..][..2].copy_from_slice(&written));
+            tid.write_words(address, &words);
+        }
+        Ok(Served::Done)
     }
 
     /// utimensat(2), for which "now" is the simulated time.

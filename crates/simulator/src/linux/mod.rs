@@ -13,6 +13,7 @@ mod scheduler;
 mod sockets;
 mod state;
 mod stops;
+mod terminals;
 mod timers;
 mod transfers;
 

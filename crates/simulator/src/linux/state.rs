@@ -14,6 +14,7 @@ use super::clock::{self, Page};
 use super::futex::Waiter;
 use super::schedule::Schedule;
 use super::sockets::Sockets;
+use super::terminals::Backlog;
 use super::timers::Timer;
 use super::transfers::Descriptor;
 use crate::{Ending, Job};
@@ -37,10 +38,18 @@ pub struct Simulation<'a> {
     pub futexes: Vec<Waiter>,
     pub timers: Vec<Timer>,
     pub sockets: Sockets,
+    /// By the number of the terminal.
+    pub terminals: BTreeMap<u32, Backlog>,
     /// For each thread that [traces](super::nested) others: the statuses for which it has not waited yet.
     pub tracers: BTreeMap<Tid, VecDeque<(Tid, c_int)>>,
     pub schedule: Schedule,
     pub inputs: BTreeSet<String>,
+    /// As the time of a file, in seconds and nanoseconds.
+    pub real_start: [u64; 2],
+    /// When a program first saw that an inode has this real time.
+    pub first_seen: BTreeMap<(u64, [u64; 2]), u64>,
+    /// The number of timerfds that have been set.
+    pub timerfds: u64,
     /// The offsets of functions in the vDSO, each with the address of its replacement.
     pub detours: Vec<(u64, u64)>,
 }
@@ -141,8 +150,12 @@ pub type Turn<T> = Result<T, Halt>;
 
 impl<'a> Simulation<'a> {
     pub fn new(job: &'a Job) -> io::Result<Self> {
+        let real = nix::time::ClockId::CLOCK_REALTIME_COARSE.now()?;
         Ok(Self {
             job,
+            real_start: [real.tv_sec() as u64, real.tv_nsec() as u64],
+            first_seen: BTreeMap::new(),
+            timerfds: 0,
             now: BOOTED_FOR,
             rng: Rng::new(job.seed, "threads"),
             first: Tid::default(),
@@ -150,6 +163,7 @@ impl<'a> Simulation<'a> {
             processes: BTreeMap::new(),
             futexes: Vec::new(),
             timers: Vec::new(),
+            terminals: BTreeMap::new(),
             sockets: Sockets::default(),
             tracers: BTreeMap::new(),
             schedule: Schedule::new(job)?,

@@ -10,24 +10,34 @@ use tracer::ptrace::{Call, Tid};
 use super::state::{MICRO, NEVER, SECOND, Served, Simulation, Turn, field, text};
 use super::{clock, polls};
 
+/// More seconds than a simulation takes.
+const LONG: u64 = 1 << 30;
+
 pub struct Timer {
     pub process: Tid,
     pub due: u64,
     /// 0: it expires once.
     interval: u64,
     name: Name,
+    /// The descriptor with which it was set, if it has one.
+    fd: u64,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Name {
     Alarm,
-    Descriptor(c_int),
+    /// By its [serial number](serial).
+    Descriptor(u64),
     Posix(c_int),
 }
 
 impl Timer {
     pub fn survives_exec(&self) -> bool {
-        self.name == Name::Alarm
+        !matches!(self.name, Name::Posix(_))
+    }
+
+    fn is(&self, process: Tid, name: Name) -> bool {
+        self.name == name && (self.process == process || matches!(name, Name::Descriptor(_)))
     }
 }
 
@@ -43,8 +53,20 @@ impl Simulation<'_> {
         let (process, id) = (self.thread(tid)?.process, a as c_int);
         // The addresses of the new and of the old setting, and the unit of their fractions.
         let (name, new, old, unit) = match call.number {
-            libc::SYS_timerfd_settime => (Name::Descriptor(id), c, d, 1),
-            libc::SYS_timerfd_gettime => (Name::Descriptor(id), 0, b, 1),
+            libc::SYS_timerfd_settime | libc::SYS_timerfd_gettime => {
+                let Some((known, file)) = self.borrow(tid, a).and_then(|file| Some((serial(&file)?, file)))
+                else {
+                    return Ok(Served::Run);
+                };
+                self.timerfds += u64::from(known == 0);
+                let serial = if known == 0 { self.timerfds } else { known };
+                if call.number == libc::SYS_timerfd_gettime {
+                    (Name::Descriptor(serial), 0, b, 1)
+                } else {
+                    reset(&file, serial, false);
+                    (Name::Descriptor(serial), c, d, 1)
+                }
+            }
             libc::SYS_timer_settime => (Name::Posix(id), c, d, 1),
             libc::SYS_timer_gettime => (Name::Posix(id), 0, b, 1),
             libc::SYS_setitimer if id == libc::ITIMER_REAL => (Name::Alarm, b, c, MICRO),
@@ -58,16 +80,11 @@ impl Simulation<'_> {
                 self.set(
                     process,
                     Name::Alarm,
-                    (id != 0).then(|| (self.now + u64::from(a as u32) * SECOND, 0)),
+                    (id != 0).then(|| (self.now + u64::from(a as u32) * SECOND, 0, 0)),
                 );
                 return Ok(Served::Return(left.div_ceil(SECOND) as i64));
             }
-            // It may get the number of one that was closed while it ran.
-            libc::SYS_timerfd_create => {
-                let name = Name::Descriptor(self.complete(tid)? as c_int);
-                self.set(process, name, None);
-                return Ok(Served::Done);
-            }
+
             libc::SYS_timer_delete => {
                 self.set(process, Name::Posix(id), None);
                 return Ok(Served::Run);
@@ -78,8 +95,8 @@ impl Simulation<'_> {
         if new != 0 {
             let is_absolute = name != Name::Alarm && b as c_int & libc::TIMER_ABSTIME != 0;
             let clock = match name {
-                Name::Descriptor(fd) if is_absolute => {
-                    field(&text(tid, &format!("fdinfo/{fd}")), "clockid:").parse().ok()
+                Name::Descriptor(_) if is_absolute => {
+                    field(&text(tid, &format!("fdinfo/{id}")), "clockid:").parse().ok()
                 }
                 Name::Posix(id) => {
                     about_posix(process, id).and_then(|about| field(&about, "ClockID:").parse().ok())
@@ -87,14 +104,12 @@ impl Simulation<'_> {
                 _ => Some(libc::CLOCK_MONOTONIC),
             };
             let Some(clock) = clock else { return Ok(Served::Run) };
-            if let Name::Descriptor(_) = name {
-                self.borrow(tid, a).map(take_expirations);
-            }
+
             let [interval, time] =
                 [new, new.wrapping_add(16)].map(|address| clock::read_time(tid, address, unit));
             let due =
                 |base| if is_absolute { time.saturating_sub(base) } else { self.now.saturating_add(time) };
-            self.set(process, name, (time > 0).then(|| (clock::base(clock).map_or(NEVER, due), interval)));
+            self.set(process, name, (time > 0).then(|| (clock::base(clock).map_or(NEVER, due), interval, a)));
         }
         if old != 0 {
             tid.write_words(old, &[clock::parts(interval, unit), clock::parts(left, unit)].concat());
@@ -104,13 +119,14 @@ impl Simulation<'_> {
 
     /// The time until a timer expires, and its interval.
     fn setting(&self, process: Tid, name: Name) -> (u64, u64) {
-        let timer = self.timers.iter().find(|timer| (timer.process, timer.name) == (process, name));
+        let timer = self.timers.iter().find(|timer| timer.is(process, name));
         timer.map_or((0, 0), |timer| (timer.due.saturating_sub(self.now).max(MICRO), timer.interval))
     }
 
-    fn set(&mut self, process: Tid, name: Name, setting: Option<(u64, u64)>) {
-        self.timers.retain(|timer| (timer.process, timer.name) != (process, name));
-        self.timers.extend(setting.map(|(due, interval)| Timer { process, due, interval, name }));
+    /// `setting`: when it is due, its interval and its descriptor.
+    fn set(&mut self, process: Tid, name: Name, setting: Option<(u64, u64, u64)>) {
+        self.timers.retain(|timer| !timer.is(process, name));
+        self.timers.extend(setting.map(|(due, interval, fd)| Timer { fd, process, due, interval, name }));
     }
 
     pub fn fire_timers(&mut self) {
@@ -123,12 +139,20 @@ impl Simulation<'_> {
     }
 
     /// `None`: the timer is gone.
-    fn fire(&mut self, &Timer { process, name, .. }: &Timer, count: u64) -> Option<()> {
+    fn fire(&mut self, &Timer { process, name, fd, .. }: &Timer, count: u64) -> Option<()> {
         match name {
             Name::Alarm => process.signal(libc::SIGALRM),
             Name::Posix(id) => signal_as_timer(process, id)?,
-            Name::Descriptor(fd) => {
-                return expire(self.borrow(self.threads_of(process).next()?, fd as u64)?, count);
+            Name::Descriptor(wanted) => {
+                let tid = self.threads_of(process).next()?;
+                let own = |fd| self.borrow(tid, fd).filter(|file| serial(file) == Some(wanted));
+                let copy = || {
+                    std::fs::read_dir(tid.entry("fd"))
+                        .ok()?
+                        .flatten()
+                        .find_map(|it| own(it.file_name().to_str()?.parse().ok()?))
+                };
+                return expire(own(fd).or_else(copy)?, wanted, count);
             }
         }
         self.notice_signals(process);
@@ -136,31 +160,34 @@ impl Simulation<'_> {
     }
 }
 
-/// Empties a timerfd, and returns what it had. `None`: it is another kind of file.
-fn take_expirations(file: File) -> Option<(File, u64)> {
-    let (mut setting, mut count, mut watched) = ([0_u64; 4], [0; 8], (file, libc::POLLIN));
+/// A timerfd has no inode of its own, and to hold a copy would keep it open. So the interval of the kernel's timer has a number for
+/// it, which is 0 at first. `None`: it is another kind of file.
+fn serial(file: &File) -> Option<u64> {
+    let mut setting = [0_u64; 4];
     // SAFETY: `setting` has the size of an itimerspec.
-    (unsafe { libc::timerfd_gettime(watched.0.as_raw_fd(), setting.as_mut_ptr().cast()) } == 0)
-        .then_some(())?;
-    if polls::ready([&watched])[0] {
-        watched.0.read_exact(&mut count).ok()?;
-    }
-    Some((watched.0, u64::from_ne_bytes(count)))
+    (unsafe { libc::timerfd_gettime(file.as_raw_fd(), setting.as_mut_ptr().cast()) } == 0)
+        .then(|| setting[0].saturating_sub(LONG))
 }
 
-fn expire(file: File, count: u64) -> Option<()> {
+/// Empties the kernel's timer, and has it expire at once or never.
+fn reset(file: &File, serial: u64, expires: bool) {
+    let setting = [LONG + serial, 0, 0, expires.into()];
+    // SAFETY: as above.
+    unsafe { libc::timerfd_settime(file.as_raw_fd(), 0, setting.as_ptr().cast(), std::ptr::null_mut()) };
+}
+
+fn expire(file: File, serial: u64, count: u64) -> Option<()> {
     const SET_TICKS: u32 = 0x4008_5400;
-    let (file, earlier) = take_expirations(file)?;
-    let (fd, ticks, at_once) = (file.as_raw_fd(), earlier + count, [0_u64, 0, 0, 1]);
-    // SAFETY: both calls only read arguments of the right size.
-    unsafe {
+    let (mut earlier, mut watched) = ([0; 8], (file, libc::POLLIN));
+    if polls::ready([&watched])[0] {
+        watched.0.read_exact(&mut earlier).ok()?;
+    }
+    let ticks = u64::from_ne_bytes(earlier) + count;
+    // SAFETY: the kernel only reads `ticks`.
+    if unsafe { libc::ioctl(watched.0.as_raw_fd(), SET_TICKS as _, &raw const ticks) } != 0 {
         // Without CONFIG_CHECKPOINT_RESTORE, a timer can only be made to expire once.
-        if libc::ioctl(fd, SET_TICKS as _, &raw const ticks) != 0
-            && libc::timerfd_settime(fd, 0, at_once.as_ptr().cast(), std::ptr::null_mut()) == 0
-        {
-            let watched = (file, libc::POLLIN);
-            while !polls::ready([&watched])[0] {}
-        }
+        reset(&watched.0, serial, true);
+        while !polls::ready([&watched])[0] {}
     }
     Some(())
 }

@@ -25,6 +25,9 @@ pub enum Kind {
     /// A file of /proc or /sys.
     Kernel,
     Random,
+    /// A pseudo-terminal with its number, and its other end.
+    Terminal(u32),
+    Master,
 }
 
 pub fn is_blocking(file: &File) -> bool {
@@ -55,9 +58,12 @@ impl Simulation<'_> {
                 _ => Kind::File,
             },
             libc::S_IFREG | libc::S_IFDIR => Kind::File,
-            libc::S_IFCHR if [8, 9].map(|minor| libc::makedev(1, minor)).contains(&about.st_rdev) => {
-                Kind::Random
-            }
+            libc::S_IFCHR => match (libc::major(about.st_rdev), libc::minor(about.st_rdev)) {
+                (1, 8 | 9) => Kind::Random,
+                (136, number) => Kind::Terminal(number),
+                (5, 2) => Kind::Master,
+                _ => Kind::Stream,
+            },
             _ => Kind::Stream,
         };
         Some(Descriptor { file, kind })
@@ -78,12 +84,17 @@ impl Simulation<'_> {
             None => entry.descriptor.take().or_else(|| self.descriptor(tid, fd)),
         };
         let Some(Descriptor { file, kind }) = descriptor else { return Ok(Served::Run) };
-        match kind {
+        let served = match kind {
             Kind::Random if number == libc::SYS_read => return self.random(tid, buffer, length),
             Kind::Kernel if number == libc::SYS_read => return self.read_kernel_file(&entry.call, &file),
             Kind::File if events == POLLOUT => return self.change_file(tid, &file),
-            Kind::Stream => {}
-            _ => return Ok(Served::Run),
+            Kind::Terminal(terminal) => self.write_terminal(&entry.call, &file, terminal),
+            Kind::Master if number == libc::SYS_read => self.read_terminal(&entry.call, &file),
+            Kind::Stream | Kind::Master => None,
+            _ => Some(Served::Run),
+        };
+        if let Some(served) = served {
+            return Ok(served);
         }
         if events == POLLOUT && flags.is_some() && (number != libc::SYS_sendto || address != 0) {
             self.sockets.choose_port(&file);
@@ -123,6 +134,10 @@ impl Simulation<'_> {
         Ok(if self.now >= until {
             if entry.moved > 0 { Served::Return(entry.moved as i64) } else { fail(libc::EAGAIN) }
         } else if !is_plain && ready([&file])[0] {
+            // A device may do nothing while an interrupt is pending.
+            if SockRef::from(&file.0).r#type().is_err() {
+                return self.refuse(tid, "writes to a device in a way that is not simulated");
+            }
             // It waits for something that poll(2) does not show, such as room at the receiver of a datagram.
             Served::Wait(Wait::new(until.min(self.now + RETRY), Wakes::Signals))
         } else {

@@ -79,7 +79,8 @@ def grpc(plan: Plan) -> None:
     plan.workload["client.protocol"] = "protocol.toml"
     for table in (table for table in plan.protocol.values() if isinstance(table, dict)):
         del table["path"]
-        misses = [{"status": "OK", "body": r'^\{"entries":\[\]\}$', "outcome": "miss"} for _ in table["answer"][1:]]
+        may_miss = len(table["answer"]) > 1 or table is plan.protocol.get("dequeue")
+        misses = [{"status": "OK", "body": r'^\{"entries":\[\]\}$', "outcome": "miss"}] if may_miss else []
         table.update(method="Store/Do", answer=[{"status": "ABORTED", "outcome": "fail"}, *misses])
         if "entries" in table:
             table["entries"] = "/entries"

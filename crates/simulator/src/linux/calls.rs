@@ -81,6 +81,10 @@ pub fn duration(call: &Call) -> u64 {
         SYS_fsync | SYS_fdatasync => 500 * MICRO,
         SYS_sched_yield if clock::is_from_stub(call) => 200 * MICRO,
         SYS_sched_yield => 1,
+        // About a gigabit a second. Without it, a receiver would get all parts of a long transfer at once.
+        SYS_write | SYS_sendto if call.arguments[2] > PIPE_BUF as u64 => {
+            call.arguments[2].saturating_mul(8).min(MILLI)
+        }
         _ => 0,
     }
 }

@@ -12,6 +12,9 @@ use crate::Ending;
 pub const STEP: u64 = 2 * MICRO;
 /// At one of so many steps, a thread is switched out although it could go on.
 const SWITCH_EVERY: u64 = 20;
+/// At one of so many it also stays out for a while, so that a whole exchange of messages can come between two of its steps.
+const STALL_EVERY: u64 = 5 * SWITCH_EVERY;
+const LONGEST_STALL: u64 = 300 * MICRO;
 /// Waits end at multiples of this, as with the kernel's timer slack. Threads then wake up together, in any order.
 const SLACK: u64 = 50 * MICRO;
 /// While some threads are ready, the waits of the others are looked at after so many turns.
@@ -153,7 +156,7 @@ impl Simulation<'_> {
         let mut entry =
             Entry { call, began: self.now, is_for_tracer, has_waited: false, moved: 0, descriptor: None };
         let is_step = self.is_step(&mut entry);
-        let delay = calls::duration(&call) + self.thread(tid)?.rest(is_step);
+        let mut delay = calls::duration(&call) + self.thread(tid)?.rest(is_step);
         let mut goes_on = delay == 0;
         if is_step {
             self.now += STEP;
@@ -161,7 +164,11 @@ impl Simulation<'_> {
             if !self.schedule.add(self.now, &call) {
                 return Err(Halt::End(Ending::Diverged(self.name(tid))));
             }
-            goes_on &= self.rng.below(SWITCH_EVERY) > 0 && !self.is_at_stop();
+            let draw = self.rng.below(STALL_EVERY);
+            if draw == 0 {
+                delay += self.rng.below(LONGEST_STALL);
+            }
+            goes_on &= !draw.is_multiple_of(SWITCH_EVERY) && !self.is_at_stop();
         }
         entry.descriptor.take_if(|_| !goes_on || is_for_tracer);
         let wait = (delay > 0).then(|| Wait::new(self.now + delay, Wakes::Nothing));

@@ -164,6 +164,9 @@ impl Reader {
             let short = "--seed 1 --set load.duration=7s --set settle.within=2s";
             self.start(&format!("run chaos {bug} {short}")).wait().expect_code(1);
         }
+        if verb == "replay" {
+            self.start("run outage --simulate --seed 7").wait().expect_code(0);
+        }
         if verb == "serve" {
             let folder = rest.split_whitespace().next().filter(|word| !word.starts_with('-'));
             fs::create_dir_all(self.0.dir.path().join(folder.unwrap_or("results"))).unwrap();
@@ -239,6 +242,7 @@ cases! {
     #[ignore = "slow tier: needs python3"]
     every_command_works {
         readme => works("README.md"),
+        simulation_md => works("docs/simulation.md"),
         lab_md => works("docs/lab.md"),
         try_md => works("docs/try.md"),
         live_md => works("docs/live.md"),

@@ -1,6 +1,6 @@
 //! `harness selftest`, run to its verdict: every bundled bug is found and explained, and no correct node is blamed.
 //!
-//! The cases are dealt out to shards, which nextest runs side by side and retries one by one. A new case joins by itself.
+//! The cases are dealt out to shards, which nextest runs side by side in simulated time. A new case joins by itself.
 
 use harness::cli::selftest::{CASES, Case};
 
@@ -16,7 +16,7 @@ fn cases() -> Vec<&'static Case> {
 }
 
 /// Runs one case. If it does not come out as it should, returns what the self-test said and why the run ended as it did.
-fn failure(case: &Case) -> Option<String> {
+fn failure(case: &Case, time: Option<&str>) -> Option<String> {
     let lab = Lab::new("selftest");
     let bug = case.bug.unwrap_or("correct");
     let mut command = lab.command();
@@ -30,6 +30,7 @@ fn failure(case: &Case) -> Option<String> {
         "--workload",
         case.workload,
     ]);
+    command.args(time);
     let ended = lab.start_command(command).wait();
     lab.nothing_left();
     if ended.status.success() {
@@ -50,7 +51,8 @@ fn passes(shard: &str) {
     let index = SHARDS.iter().position(|name| *name == shard).unwrap();
     let own: Vec<&Case> = cases().into_iter().skip(index).step_by(SHARDS.len()).collect();
     assert!(!own.is_empty(), "there are more shards than cases");
-    let failures: Vec<String> = own.into_iter().filter_map(failure).collect();
+    let failures: Vec<String> =
+        own.into_iter().filter_map(|case| failure(case, Some("--simulate"))).collect();
     assert!(failures.is_empty(), "{}", failures.join("\n"));
 }
 
@@ -58,7 +60,7 @@ macro_rules! shards {
     ($($name:ident)+) => {
         const SHARDS: &[&str] = &[$(stringify!($name)),+];
 
-        mod shard {
+        mod simulated {
             $(#[test]
             #[ignore = "slow tier: runs the bundled systems for about a minute"]
             fn $name() {
@@ -68,7 +70,14 @@ macro_rules! shards {
     };
 }
 
-// With few cases in each, a retry repeats little.
+#[test]
+#[ignore = "slow tier: runs the bundled systems for about two minutes"]
+fn a_correct_and_a_wrong_node_of_each_system_in_real_time() {
+    let mut seen = std::collections::BTreeSet::new();
+    let firsts = cases().into_iter().filter(|case| seen.insert((case.system(), case.bug.is_some())));
+    assert_eq!(Vec::from_iter(firsts.filter_map(|case| failure(case, None))), [""; 0]);
+}
+
 shards! {
     s01 s02 s03 s04 s05 s06 s07 s08 s09 s10 s11 s12 s13 s14 s15 s16 s17 s18 s19 s20 s21 s22 s23 s24
     s25 s26 s27 s28 s29 s30 s31 s32 s33 s34 s35 s36 s37 s38 s39 s40 s41 s42 s43 s44 s45 s46 s47 s48

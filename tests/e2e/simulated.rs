@@ -127,12 +127,13 @@ fn a_replay_says_what_has_changed_or_where_it_diverged() {
 #[ignore = "slow tier: needs namespaces"]
 fn nodes_stay_frozen_and_untraced_until_the_replay_ends() {
     let (lab, _) = outage().bug("no-catch-up").run_with(&FLAGS);
+    let listed = Regex::new(r"(\w)  pid (\d+)").unwrap();
     for (moment, nodes, signal) in [("1s", "AC", Signal::SIGINT), ("violation", "ABC", Signal::SIGKILL)] {
         let mut running = start(&lab, "replay", &lab.folder(), &["--stop-at", moment]);
         let printed = || fs::read_to_string(lab.dir.path().join("stdout")).unwrap();
         running.until("it has stopped", || printed().contains("Ctrl-C"));
         let text = printed();
-        let found = Vec::from_iter(Regex::new(r"(\w)  pid (\d+)").unwrap().captures_iter(&text));
+        let found = Vec::from_iter(listed.captures_iter(&text));
         assert_eq!(found.iter().map(|it| &it[1]).collect::<String>(), nodes, "{text}");
         let statuses = || found.iter().flat_map(|it| fs::read_to_string(format!("/proc/{}/status", &it[2])));
         assert_eq!(

@@ -569,7 +569,8 @@ fn end(results: &Results, key: Option<&str>, style: &Style, more: bool) -> Strin
         }
         if results.checks.iter().any(|check| !check.violations.is_empty()) {
             out.push_str(&style.advice("To see the proof in pictures", &format!("{folder}/report.html")));
-            if results.simulated {
+            let mut violations = results.failing_checks().flat_map(|check| &check.violations);
+            if results.simulated && violations.any(|violation| !violation.ops.is_empty()) {
                 let replay = format!("harness replay {quoted} --stop-at violation");
                 out.push_str(&style.advice("To debug the nodes at that moment", &replay));
             }

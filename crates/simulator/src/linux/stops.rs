@@ -162,7 +162,7 @@ impl Simulation<'_> {
     /// Whether a signal will run a handler or end the thread when that goes on.
     pub fn is_interrupted(&mut self, tid: Tid) -> Turn<bool> {
         let thread = self.thread(tid)?;
-        let signals = thread.is_signalled.then(|| Signals::of(tid)).unwrap_or_default();
+        let signals = if thread.is_signalled { Signals::of(tid) } else { Signals::default() };
         thread.is_signalled = signals.are_pending;
         Ok(signals.interrupt)
     }

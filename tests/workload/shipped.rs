@@ -389,6 +389,7 @@ fn the_commands_in_the_documentation_fit_the_shipped_workloads() {
             let flags = [
                 "--isolation full",
                 "--fail-fast",
+                "--simulate",
                 "--confidence 99%",
                 "--compose compose.yaml",
                 "--write my.toml",

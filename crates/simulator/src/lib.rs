@@ -6,63 +6,13 @@
 //!
 //! This crate is internal to the harness, and its items may change in any version.
 
+mod job;
 #[cfg(all(target_os = "linux", target_arch = "x86_64"))]
 mod linux;
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::io;
-use std::path::PathBuf;
 
-use serde::{Deserialize, Serialize};
-
-/// What to simulate. Times are nanoseconds of the simulated monotonic clock.
-#[derive(Debug, Serialize, Deserialize)]
-pub struct Job {
-    pub argv: Vec<String>,
-    /// The whole environment.
-    pub env: BTreeMap<String, String>,
-    pub cwd: PathBuf,
-    pub seed: u64,
-    /// Gets [`SCHEDULE`] and [`OUTPUT`]. Programs see it at `place`, so that its name cannot change what they do.
-    pub folder: PathBuf,
-    /// A name in a folder that exists, and whose content is hidden.
-    pub place: PathBuf,
-    /// Whether `folder` is removed in the end, also if the caller is killed.
-    pub is_scratch: bool,
-    /// The [`SCHEDULE`] of an earlier execution, which this one must follow.
-    pub expected: Option<PathBuf>,
-    pub stop_at: Option<u64>,
-    /// The environment variable that says to which node a process belongs.
-    pub label: String,
-}
-
-/// A file with one byte for each step, from the hash of all steps up to it.
-pub const SCHEDULE: &str = "schedule.bin";
-/// A file with what the first program has printed.
-pub const OUTPUT: &str = "simulation.log";
-
-#[derive(Debug, Serialize, Deserialize)]
-pub struct Report {
-    pub ending: Ending,
-    pub now: u64,
-    pub steps: u64,
-    /// Of the time, the thread and the call of all steps.
-    pub hash: u64,
-    /// The paths that programs have tried to execute or to read.
-    pub inputs: BTreeSet<String>,
-}
-
-#[derive(Debug, Serialize, Deserialize)]
-pub enum Ending {
-    /// The first program has ended.
-    Exited,
-    /// At `stop_at`. The processes with a label are stopped, and no longer traced.
-    Stopped,
-    /// This process has made a step that was not expected.
-    Diverged(String),
-    /// Says what cannot be simulated.
-    Refused(String),
-}
+pub use job::{Ending, Job, OUTPUT, Report, SCHEDULE};
 
 /// Reads a [`Job`] as a line of JSON from standard input, and prints a `Result<Report, String>`. All is killed when the input ends.
 /// The process must have one thread.
@@ -72,10 +22,5 @@ pub fn serve() -> io::Result<()> {
     #[cfg(all(target_os = "linux", target_arch = "x86_64"))]
     return linux::serve(&serde_json::from_str(&line)?);
     #[cfg(not(all(target_os = "linux", target_arch = "x86_64")))]
-    tell(Err(io::Error::other("simulated time needs Linux on x86-64")))
-}
-
-fn tell(report: io::Result<Report>) -> io::Result<()> {
-    use io::Write as _;
-    writeln!(io::stdout(), "{}", serde_json::to_string(&report.map_err(|error| error.to_string()))?)
+    job::tell(Err(io::Error::other("simulated time needs Linux on x86-64")))
 }

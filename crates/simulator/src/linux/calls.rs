@@ -7,11 +7,10 @@ use std::io;
 use libc::*;
 use tracer::ptrace::{Call, Filter, If, Tid};
 
-use super::clock::{self, EPOCH};
+use super::clock::{self, EPOCH, MICRO, MILLI, NEVER, RETRY, SECOND, STEP};
 use super::files;
-use super::scheduler::STEP;
-use super::state::{Entry, MICRO, MILLI, NEVER, SECOND, Served, Simulation, Turn, Wait, Wakes, fail};
-use super::transfers::Kind;
+use super::objects::Kind;
+use super::state::{Entry, Served, Simulation, Turn, Wait, Wakes, fail};
 
 #[rustfmt::skip]
 const STOPS: &[c_long] = &[
@@ -35,8 +34,6 @@ const STOPS: &[c_long] = &[
 /// futex_requeue.
 const MISSING: &[c_long] = &[SYS_rseq, SYS_futex_waitv, 454, 455, 456];
 
-/// How often a call is attempted whose wait the simulator cannot watch, as for a lock.
-pub const RETRY: u64 = 2 * MILLI;
 /// The most random bytes of one call.
 const MOST_RANDOM: u64 = 32 << 20;
 

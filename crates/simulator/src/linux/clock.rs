@@ -6,24 +6,29 @@ use std::fs::File;
 use std::io;
 use std::os::fd::AsRawFd as _;
 use std::os::unix::fs::FileExt as _;
-use std::rc::Rc;
 
-use libc::{c_int, c_long};
+use libc::c_int;
 use tracer::ptrace::{Call, MONOTONIC_CLOCKS, Tid, WALL_CLOCKS};
 
-use super::state::{Halt, NEVER, SECOND, Simulation, Turn};
-use super::stops::Stop;
+pub const MICRO: u64 = 1000;
+pub const MILLI: u64 = 1000 * MICRO;
+pub const SECOND: u64 = 1000 * MILLI;
+pub const NEVER: u64 = u64::MAX;
+/// The time of a step, which is a call that other threads can notice.
+pub const STEP: u64 = 2 * MICRO;
+/// How often a call is attempted whose wait the simulator cannot watch, as for a lock.
+pub const RETRY: u64 = 2 * MILLI;
 
 /// How far the wall clock is ahead of the monotonic one. Each simulation begins on 15 January 2027.
 pub const EPOCH: u64 = 1_800_000_000 * SECOND;
 /// The time of a reading, so that no two are equal.
-const READING: u64 = 100;
+pub const READING: u64 = 100;
 /// After so many readings without a call, a thread lets others run: it may be waiting for the time to pass.
 const READINGS: u64 = 2000;
 
-const PAGE: u64 = 4096;
+pub const PAGE: u64 = 4096;
 /// The address of the shared page in each process. The stub follows it.
-const DATA: u64 = 0x7e00_0000_0000;
+pub const DATA: u64 = 0x7e00_0000_0000;
 const STUB: u64 = DATA + PAGE;
 /// The functions of the stub, each in a slot of equal length.
 const FUNCTIONS: [&str; 5] = ["clock_gettime", "gettimeofday", "time", "getcpu", "getrandom"];
@@ -133,7 +138,7 @@ unsafe extern "C" {
 pub struct Page(*mut [u64; 2]);
 
 impl Page {
-    fn new(file: &File) -> Option<Self> {
+    pub fn new(file: &File) -> Option<Self> {
         file.write_all_at(&CODE, PAGE).ok()?;
         let rights = libc::PROT_READ | libc::PROT_WRITE;
         // SAFETY: the kernel chooses an unused address.
@@ -162,7 +167,7 @@ impl Drop for Page {
     }
 }
 
-/// See [`Simulation::detours`].
+/// The offsets of functions in the vDSO, each with the address of its replacement.
 pub fn detours() -> io::Result<Vec<(u64, u64)>> {
     let known = tracer::ptrace::vdso_functions()?;
     let found = |(slot, name): (usize, &&str)| Some((*known.get(*name)? as u64, STUB + (slot * SLOT) as u64));
@@ -202,72 +207,4 @@ pub fn read_time(tid: Tid, address: u64, unit: u64) -> u64 {
 pub fn read_deadline(tid: Tid, address: u64, clock: c_int) -> u64 {
     let time = read_time(tid, address, 1);
     base(clock).filter(|_| time < NEVER).map_or(NEVER, |base| time.saturating_sub(base))
-}
-
-impl Simulation<'_> {
-    /// Gives a program the stub and its first random bytes, before its first instruction.
-    pub fn install_clock(&mut self, tid: Tid) -> Turn<()> {
-        let memory = File::options().write(true).open(tid.entry("mem")).ok();
-        let found = memory.zip(tid.auxiliary(libc::AT_SYSINFO_EHDR)).zip(tid.auxiliary(libc::AT_RANDOM));
-        let Some(((memory, vdso), random)) = found else {
-            return self.refuse(tid, "is a 32-bit program, or may not be read");
-        };
-        self.random(tid, random, 16)?;
-        // The instruction `syscall` and an empty name, where a jump will be.
-        let at = vdso + self.detours[0].0;
-        if let Err(error) = memory.write_all_at(&[0x0f, 0x05, 0], at) {
-            return self.refuse(tid, &format!("cannot be given another clock ({error})"));
-        }
-        let registers = tid.registers().ok_or(Halt::Gone)?;
-        let fd = self.inject(tid, at, libc::SYS_memfd_create, [at + 2, 0, 0, 0, 0])?;
-        let page = self.borrow(tid, fd).as_ref().and_then(Page::new);
-        let (rights, flags) =
-            (libc::PROT_READ | libc::PROT_WRITE | libc::PROT_EXEC, libc::MAP_SHARED | libc::MAP_FIXED);
-        if page.is_none()
-            || self.inject(tid, at, libc::SYS_mmap, [DATA, 2 * PAGE, rights as u64, flags as u64, fd])?
-                != DATA
-        {
-            return self.refuse(tid, "cannot map the simulated clock");
-        }
-        self.inject(tid, at, libc::SYS_close, [fd, 0, 0, 0, 0])?;
-        tid.set_registers(&registers);
-        self.process(tid)?.clock = page.map(Rc::new);
-        self.detours.iter().try_for_each(|(offset, to)| {
-            // movabs rax, to; jmp rax
-            let jump = [&[0x48, 0xb8], &to.to_le_bytes()[..], &[0xff, 0xe0]].concat();
-            memory.write_all_at(&jump, vdso + offset).map_err(|_| Halt::Gone)
-        })
-    }
-
-    /// Has a thread make a call with the instruction `at` this address.
-    fn inject(&mut self, tid: Tid, at: u64, number: c_long, [rdi, rsi, rdx, r10, r8]: [u64; 5]) -> Turn<u64> {
-        let others = tid.registers().ok_or(Halt::Gone)?;
-        tid.set_registers(&libc::user_regs_struct {
-            rip: at,
-            rax: number as u64,
-            rdi,
-            rsi,
-            rdx,
-            r10,
-            r8,
-            r9: 0,
-            ..others
-        });
-        self.advance(tid, Stop::Boundary)?;
-        Ok(self.complete(tid)? as u64)
-    }
-
-    /// Carries out `rdtsc` or `rdtscp`, as of a CPU with 1 GHz. `None`: the thread has a real fault.
-    pub fn read_cycles(&mut self, tid: Tid) -> Option<()> {
-        let mut all = tid.registers()?;
-        match tid.read_bytes(all.rip, 3)?[..] {
-            [0x0f, 0x31, _] => all.rip += 2,
-            [0x0f, 0x01, 0xf9] => (all.rip, all.rcx) = (all.rip + 3, 0),
-            _ => return None,
-        }
-        self.now += READING;
-        (all.rax, all.rdx) = (self.now & 0xffff_ffff, self.now >> 32);
-        tid.set_registers(&all);
-        Some(())
-    }
 }

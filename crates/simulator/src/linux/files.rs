@@ -11,9 +11,9 @@ use histories::seed::Rng;
 use libc::c_int;
 use tracer::ptrace::{Call, Tid};
 
-use super::clock::{self, EPOCH};
-use super::state::{SECOND, Served, Simulation, Turn, fail};
-use super::transfers::Kind;
+use super::clock::{self, EPOCH, SECOND};
+use super::objects::Kind;
+use super::state::{Served, Simulation, Turn, fail};
 
 /// The bytes of memory that the machine seems to have, all free.
 pub const MEMORY: u64 = 8 << 30;

@@ -3,20 +3,9 @@
 use libc::c_int;
 use tracer::ptrace::Tid;
 
-use super::clock;
-use super::state::{Entry, NEVER, Served, Simulation, Turn, Wait, Wakes, fail};
-
-const PAGE: u64 = 4096;
-
-pub struct Waiter {
-    pub tid: Tid,
-    process: Tid,
-    address: u64,
-    expected: u32,
-    bits: u32,
-    /// Other processes may have the word too, at another address.
-    is_shared: bool,
-}
+use super::clock::{self, NEVER, PAGE};
+use super::objects::Waiter;
+use super::state::{Entry, Served, Simulation, Turn, Wait, Wakes, fail};
 
 impl Waiter {
     fn has_changed(&self) -> bool {

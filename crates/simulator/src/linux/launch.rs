@@ -17,7 +17,7 @@ use tracer::ptrace::Tid;
 
 use super::state::Simulation;
 use super::{calls, sockets, stops};
-use crate::{Job, OUTPUT, Report, tell};
+use crate::job::{Job, OUTPUT, Report, tell};
 
 const OWN: Pid = Pid::from_raw(0);
 const NOTHING: Option<&str> = None;

@@ -1,15 +1,19 @@
-//! The simulator for Linux on x86-64. Each file adds one kind of work to the [`state::Simulation`].
+//! The simulator for Linux on x86-64. Most files add one kind of work to the [`state::Simulation`].
 
 mod calls;
 mod clock;
+mod connects;
+mod detours;
 mod files;
 mod futex;
 mod launch;
 mod lives;
 mod nested;
+mod objects;
 mod polls;
 mod schedule;
 mod scheduler;
+mod signals;
 mod sockets;
 mod state;
 mod stops;

@@ -4,7 +4,8 @@
 use libc::{SIGTRAP, c_int};
 use tracer::ptrace::{Call, Tid};
 
-use super::state::{NEVER, Served, Simulation, Turn, Wait, Wakes, fail};
+use super::clock::NEVER;
+use super::state::{Served, Simulation, Turn, Wait, Wakes, fail};
 
 /// Statuses of wait(2).
 pub const AT_CALL: c_int = stopped(libc::PTRACE_EVENT_SECCOMP, SIGTRAP);

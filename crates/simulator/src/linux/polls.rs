@@ -7,8 +7,8 @@ use libc::{POLLIN, POLLOUT, POLLPRI, c_int, c_short};
 use nix::errno::Errno;
 use tracer::ptrace::Call;
 
-use super::clock;
-use super::state::{Entry, MICRO, MILLI, NEVER, Served, Simulation, Turn, Wait, Wakes};
+use super::clock::{self, MICRO, MILLI, NEVER, RETRY};
+use super::state::{Entry, Served, Simulation, Turn, Wait, Wakes};
 
 /// No process has more descriptors.
 const MOST: u32 = 1 << 20;
@@ -89,7 +89,7 @@ impl Simulation<'_> {
         if self.now < until {
             // select(2) ignores a hang-up in some of its sets, which poll(2) always reports.
             if is_ready {
-                (files, until) = (Vec::new(), until.min(self.now + super::calls::RETRY));
+                (files, until) = (Vec::new(), until.min(self.now + RETRY));
             }
             return Ok(Served::Wait(Wait { until, files, also: Wakes::Signals }));
         }

@@ -6,7 +6,7 @@ use std::io::{self, Write as _};
 
 use tracer::ptrace::Call;
 
-use crate::{Job, SCHEDULE};
+use crate::job::{Job, SCHEDULE};
 
 pub struct Schedule {
     hash: u64,

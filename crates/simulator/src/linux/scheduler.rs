@@ -3,13 +3,12 @@
 use tracer::ptrace::Tid;
 
 use super::calls::{self, Origin};
-use super::state::{Entry, Halt, MICRO, MILLI, Served, Simulation, Thread, Turn, Wait, Wakes};
+use super::clock::{MICRO, MILLI, STEP};
+use super::state::{Entry, Halt, Served, Simulation, Thread, Turn, Wait, Wakes};
 use super::stops::Stop;
 use super::{nested, polls};
-use crate::Ending;
+use crate::job::Ending;
 
-/// The time of a step, which is a call that other threads can notice.
-pub const STEP: u64 = 2 * MICRO;
 /// At one of so many steps, a thread is switched out although it could go on.
 const SWITCH_EVERY: u64 = 20;
 /// At one of so many it also stays out for a while, so that a whole exchange of messages can come between two of its steps.
@@ -78,7 +77,7 @@ impl Simulation<'_> {
         // The first thread that runs takes a signal to its process. Linux prefers the main one, and Python relies on that.
         let yields = thread.is_signalled
             && self.threads.get(&thread.process).is_some_and(Thread::is_ready)
-            && super::lives::Signals::of(thread.process).interrupt;
+            && super::signals::Signals::of(thread.process).interrupt;
         Some(if yields { thread.process } else { *tid })
     }
 

@@ -10,19 +10,12 @@ use histories::seed::Rng;
 use libc::{c_int, c_short};
 use tracer::ptrace::{Call, Tid};
 
-use super::clock::{self, Page};
-use super::futex::Waiter;
+use super::clock::{self, Page, SECOND};
+use super::objects::{Backlog, Descriptor, Timer, Waiter};
 use super::schedule::Schedule;
 use super::sockets::Sockets;
-use super::terminals::Backlog;
-use super::timers::Timer;
-use super::transfers::Descriptor;
-use crate::{Ending, Job};
+use crate::job::{Ending, Job};
 
-pub const MICRO: u64 = 1000;
-pub const MILLI: u64 = 1000 * MICRO;
-pub const SECOND: u64 = 1000 * MILLI;
-pub const NEVER: u64 = u64::MAX;
 /// Programs subtract from the monotonic clock, so it does not begin at zero.
 const BOOTED_FOR: u64 = 1000 * SECOND;
 
@@ -50,7 +43,6 @@ pub struct Simulation<'a> {
     pub first_seen: BTreeMap<(u64, [u64; 2]), u64>,
     /// The number of timerfds that have been set.
     pub timerfds: u64,
-    /// The offsets of functions in the vDSO, each with the address of its replacement.
     pub detours: Vec<(u64, u64)>,
 }
 

@@ -7,7 +7,7 @@ use nix::errno::Errno;
 use nix::sys::signal::{SaFlags, SigAction, SigHandler, SigSet, Signal, sigaction};
 use tracer::ptrace::{Call, Tid};
 
-use super::lives::Signals;
+use super::signals::Signals;
 use super::state::{Halt, Simulation, Turn, text};
 
 const TICKS_A_SECOND: u64 = 4;

@@ -9,17 +9,12 @@ use std::os::fd::AsRawFd as _;
 use socket2::SockRef;
 use tracer::ptrace::Call;
 
+use super::objects::Backlog;
 use super::state::{Served, Simulation};
 use super::transfers::is_blocking;
 
 /// The most bytes of one buffer that are copied.
 const MOST: u64 = 64 << 20;
-
-/// Output for which the kernel has had no room yet.
-pub struct Backlog {
-    terminal: File,
-    bytes: VecDeque<u8>,
-}
 
 fn without_waiting<T>(file: &File, work: impl FnOnce(&File) -> io::Result<T>) -> io::Result<T> {
     let (flags, was_blocking) = (SockRef::from(file), is_blocking(file));

@@ -7,29 +7,13 @@ use std::os::fd::AsRawFd as _;
 use libc::c_int;
 use tracer::ptrace::{Call, Tid};
 
-use super::state::{MICRO, NEVER, SECOND, Served, Simulation, Turn, field, text};
-use super::{clock, polls};
+use super::clock::{self, MICRO, NEVER, SECOND};
+use super::objects::{Name, Timer};
+use super::polls;
+use super::state::{Served, Simulation, Turn, field, text};
 
 /// More seconds than a simulation takes.
 const LONG: u64 = 1 << 30;
-
-pub struct Timer {
-    pub process: Tid,
-    pub due: u64,
-    /// 0: it expires once.
-    interval: u64,
-    name: Name,
-    /// The descriptor with which it was set, if it has one.
-    fd: u64,
-}
-
-#[derive(Clone, Copy, PartialEq, Eq)]
-enum Name {
-    Alarm,
-    /// By its [serial number](serial).
-    Descriptor(u64),
-    Posix(c_int),
-}
 
 impl Timer {
     pub fn survives_exec(&self) -> bool {

@@ -8,27 +8,10 @@ use nix::sys::statfs::{PROC_SUPER_MAGIC, SYSFS_MAGIC, fstatfs};
 use socket2::SockRef;
 use tracer::ptrace::Tid;
 
-use super::calls::RETRY;
+use super::clock::{NEVER, RETRY};
+use super::objects::{Descriptor, Kind};
 use super::polls::ready;
-use super::state::{Entry, NEVER, Served, Simulation, Turn, Wait, Wakes, fail};
-
-pub struct Descriptor {
-    pub file: File,
-    pub kind: Kind,
-}
-
-#[derive(Clone, Copy, PartialEq, Eq)]
-pub enum Kind {
-    /// A socket, a pipe, or anything else that can have a thread wait.
-    Stream,
-    File,
-    /// A file of /proc or /sys.
-    Kernel,
-    Random,
-    /// A pseudo-terminal with its number, and its other end.
-    Terminal(u32),
-    Master,
-}
+use super::state::{Entry, Served, Simulation, Turn, Wait, Wakes, fail};
 
 pub fn is_blocking(file: &File) -> bool {
     fcntl(file, FcntlArg::F_GETFL).is_ok_and(|flags| flags & libc::O_NONBLOCK == 0)

@@ -1,0 +1,81 @@
+//! bind(2) and connect(2).
+
+use std::fs::File;
+use std::os::unix::fs::MetadataExt as _;
+
+use libc::c_int;
+use nix::errno::Errno;
+use socket2::SockRef;
+
+use super::clock::{RETRY, SECOND};
+use super::sockets::{Request, SO_BINDTOIFINDEX, connect, get, is_connecting, set};
+use super::state::{Entry, Served, Simulation, Turn, Wait, Wakes, fail};
+use super::transfers::{deadline, is_blocking};
+
+/// So many ports are tried for a call, which may fail in the same way for another reason.
+const MOST_PORTS: usize = 1000;
+
+impl Simulation<'_> {
+    pub fn bind_or_connect(&mut self, entry: &Entry) -> Turn<Served> {
+        let (call, tid, [fd, address, length, ..]) = (&entry.call, entry.call.tid, entry.call.arguments);
+        let address = tid.read_bytes(address, (length as u32).clamp(4, 28) as usize);
+        let Some((socket, address)) = self.borrow(tid, fd).zip(address) else { return Ok(Served::Run) };
+        let is_internet = [libc::AF_INET, libc::AF_INET6].contains(&address[0].into());
+        if is_internet && let Err(error) = self.sockets.calm(&socket) {
+            return self
+                .refuse(tid, &format!("uses a network that cannot be set up for simulated time ({error})"));
+        }
+        if call.number == libc::SYS_bind && !(is_internet && address[2..4] == [0, 0]) {
+            return Ok(Served::Run);
+        }
+        let (was_connecting, is_chosen) = (is_connecting(&socket), self.sockets.choose_port(&socket));
+        let mut result = self.attempt(call, &[])?;
+        for _ in 0..MOST_PORTS {
+            let is_taken = result.is_some_and(|it| {
+                [libc::EADDRINUSE, libc::EADDRNOTAVAIL, libc::EAGAIN].contains(&(-it as c_int))
+            });
+            if !(is_chosen && is_taken && self.sockets.next_port(&socket) && self.repeat(tid)?) {
+                break;
+            }
+            result = self.attempt(call, &[])?;
+        }
+        if !was_connecting && let Ok(about) = socket.metadata() {
+            let process = self.thread(tid)?.process;
+            self.sockets.postpone(
+                &socket,
+                Request { due: self.now + SECOND, process, fd, inode: about.ino(), address },
+            );
+        }
+        let until = deadline(entry, &socket, libc::POLLOUT);
+        Ok(match result {
+            Some(_) => Served::Done,
+            None if self.now >= until => fail(if is_internet { libc::EINPROGRESS } else { libc::EAGAIN }),
+            None if is_internet => {
+                Served::Wait(Wait { until, files: vec![(socket, libc::POLLOUT)], also: Wakes::Signals })
+            }
+            None => Served::Wait(Wait::new(until.min(self.now + RETRY), Wakes::Signals)),
+        })
+    }
+
+    pub fn connect_again(&mut self) {
+        while self.sockets.next_due().is_some_and(|due| due <= self.now)
+            && let Some(request) = self.sockets.unanswered.pop_front()
+        {
+            let socket = self.threads_of(request.process).next().and_then(|tid| self.borrow(tid, request.fd));
+            let is_same = |socket: &File| socket.metadata().is_ok_and(|about| about.ino() == request.inode);
+            let Some(socket) = socket.filter(is_same).filter(is_connecting) else { continue };
+            let was_blocking = is_blocking(&socket);
+            // None of these fails on a socket that is connecting. Its owner must not see the errors of the abandoned request.
+            let _ = SockRef::from(&socket).set_nonblocking(true);
+            let _ = connect(&socket, &[0; 16]);
+            let _ = set(&socket, libc::SOL_SOCKET, SO_BINDTOIFINDEX, 0);
+            while get(&socket, libc::SOL_SOCKET, libc::SO_ERROR) != 0 {}
+            let _ = (0..MOST_PORTS).find(|_| {
+                self.sockets.next_port(&socket)
+                    && connect(&socket, &request.address) != Err(Errno::EADDRNOTAVAIL)
+            });
+            let _ = SockRef::from(&socket).set_nonblocking(!was_blocking);
+            self.sockets.postpone(&socket, Request { due: self.now + SECOND, ..request });
+        }
+    }
+}

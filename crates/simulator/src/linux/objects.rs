@@ -1,0 +1,60 @@
+//! The objects of the kernel that the simulator keeps in its place, or looks at.
+
+use std::collections::VecDeque;
+use std::fs::File;
+
+use libc::c_int;
+use tracer::ptrace::Tid;
+
+pub struct Descriptor {
+    pub file: File,
+    pub kind: Kind,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub enum Kind {
+    /// A socket, a pipe, or anything else that can have a thread wait.
+    Stream,
+    File,
+    /// A file of /proc or /sys.
+    Kernel,
+    Random,
+    /// A pseudo-terminal with its number, and its other end.
+    Terminal(u32),
+    Master,
+}
+
+/// A thread that waits for a futex.
+pub struct Waiter {
+    pub tid: Tid,
+    pub process: Tid,
+    pub address: u64,
+    pub expected: u32,
+    pub bits: u32,
+    /// Other processes may have the word too, at another address.
+    pub is_shared: bool,
+}
+
+pub struct Timer {
+    pub process: Tid,
+    pub due: u64,
+    /// 0: it expires once.
+    pub interval: u64,
+    pub name: Name,
+    /// The descriptor with which it was set, if it has one.
+    pub fd: u64,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub enum Name {
+    Alarm,
+    /// By its serial number.
+    Descriptor(u64),
+    Posix(c_int),
+}
+
+/// Output to a terminal for which the kernel has had no room yet.
+pub struct Backlog {
+    pub terminal: File,
+    pub bytes: VecDeque<u8>,
+}

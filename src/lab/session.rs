@@ -165,9 +165,8 @@ impl Session {
             return Err(Refusal::conflict(format!("`{}` {why}", scheduled.f)));
         }
         shared.backend.admit(&scheduled).map_err(Refusal::conflict)?;
-        let loses_files =
-            histories::history::Harm::of(scheduled.f) == Some(histories::history::Harm::LosesFiles);
-        if loses_files && !shared.plan.nodes.iter().all(|node| node.may_be_wiped) {
+        let loses_files = Harm::of(scheduled.f) == Some(Harm::LosesFiles);
+        if loses_files && !shared.plan.nodes.iter().all(|node| node.may_be_reset) {
             let why = format!(
                 "`{}` needs the nodes' first files: start the lab with a workload that has this fault",
                 scheduled.f

@@ -11,8 +11,8 @@ use tracer::{Counts, Loss, LostFile, LostName, Traced, Tracer};
 
 use super::backend::Backend;
 use super::folder::Folder;
+use super::initial_files::InitialFiles;
 use super::plan::ClusterPlan;
-use super::wipe::InitialFiles;
 use clients::load::WrittenValues;
 use cluster::{Change, NodeSpec, Tracing, sandbox};
 use histories::history::machine::{LostBytes, MachineEvidence, Seen};
@@ -86,7 +86,7 @@ impl NodeMachines {
             let is_own = !spec.jail.own.is_empty() || confinement.common_cwd.is_none();
             let private = spec.jail.own.iter().skip(1).map(|host| (sandbox::private_files(host), "/".into()));
             let roots = is_own.then(|| (dir.clone(), PathBuf::new())).into_iter().chain(private).collect();
-            let initial = node.may_be_wiped.then(|| InitialFiles::of(&node.process, folder)).transpose();
+            let initial = node.may_be_reset.then(|| InitialFiles::of(&node.process, folder)).transpose();
             let initial =
                 initial.map_err(|error| format!("the files of {} cannot be read: {error}", spec.id))?;
             machines.insert(
@@ -236,7 +236,7 @@ impl NodeMachines {
     }
 
     /// [`Self::renew`] as a fault. `None`: it should have stored data, and has none that is its own.
-    pub fn wipe(&self, node: &str) -> Result<Option<Seen>, String> {
+    pub fn reset(&self, node: &str) -> Result<Option<Seen>, String> {
         let (files, bytes) = self.renew(node)?;
         let has_disk = self.machines.get(node).is_some_and(|machine| machine.has_disk);
         let mut damaged = self.damaged.lock();

@@ -15,6 +15,7 @@ pub mod events;
 mod first_messages;
 pub mod folder;
 mod guest;
+mod initial_files;
 pub mod interrupt;
 mod introduce;
 mod jail;
@@ -50,7 +51,6 @@ pub mod system;
 pub mod time_limit;
 pub mod undeclared;
 mod unready;
-mod wipe;
 pub mod world;
 
 pub use supervisor as order;

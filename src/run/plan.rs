@@ -15,8 +15,9 @@ use checks::Offer;
 use cluster::UNBUFFERED;
 use cluster::sandbox::Limits;
 use histories::history::{Durability, Harm, Maintenance};
+use workload::fault::files::FileChange;
 use workload::fault::roster::Roster;
-use workload::fault::{CLIENTS, Traced};
+use workload::fault::{CLIENTS, Demand, Traced};
 use workload::{
     Action, ClusterSpec, Container, NodeFacts, PeerFacts, Workload, render_command, render_node, render_setup,
 };
@@ -94,8 +95,8 @@ pub struct NodePlan {
     pub addresses: Vec<PeerFacts>,
     pub traced: Option<Traced>,
     pub file_system: tracer::FileSystem,
-    /// Whether a wipe or a join may set its files back. All nodes count then, as a target may be drawn or be a role.
-    pub may_be_wiped: bool,
+    /// Whether a fault or a join may set its files back. All nodes count then, as a target may be drawn or be a role.
+    pub may_be_reset: bool,
     /// Whether a fault may damage a file of it that the harness chooses.
     pub may_be_damaged: bool,
     /// Whether it is declared to store its data.
@@ -376,11 +377,12 @@ fn node(
         links,
         traced: Some(workload.traced).filter(|traced| *traced != Traced::default()),
         file_system: workload.cluster.file_system,
-        may_be_wiped: workload.does(Harm::LosesFiles) || may_rejoin,
+        may_be_reset: workload.does(Harm::LosesFiles) || may_rejoin,
         may_be_damaged: workload.faults.iter().flat_map(|fault| &fault.demands).any(|demand| {
             // What is no node is a role.
             let is_meant = |node: &String| *node == roster[place] || !roster.contains(node);
-            matches!(demand, workload::fault::Demand::Damaged { node, damage } if damage.path.is_none() && is_meant(node))
+            let Demand::Files { node, change: FileChange::Damage(damage) } = demand else { return false };
+            damage.path.is_none() && is_meant(node)
         }),
         has_disk: workload.cluster.durability == Durability::Disk && place < roster.with_clients,
         forbid_in_log: cluster.forbid_in_log.clone(),

@@ -18,7 +18,7 @@ use super::machines::{NodeMachines, note_on_reboots};
 use super::options::Options;
 use super::plan::{ClusterPlan, NodePlan, ProcessPlan};
 use super::system::SetupError;
-use super::{guest, provision, steps, wipe};
+use super::{guest, initial_files, provision, steps};
 use clients::client::Console;
 use clients::load::Targets;
 use cluster::console::Console as Listen;
@@ -107,8 +107,8 @@ pub(super) fn prepare(
     let (plan, mut hosts, mut specs) = (around.plan, Hosts::default(), Vec::new());
 
     for (place, node) in plan.nodes.iter().enumerate() {
-        if node.may_be_wiped {
-            wipe::refuse_if_unsafe(&node.process).map_err(SetupError::harness)?;
+        if node.may_be_reset {
+            initial_files::refuse_if_unsafe(&node.process).map_err(SetupError::harness)?;
         }
         fill_directory(node, around.options)?;
         let spec =

@@ -22,7 +22,7 @@ use histories::history::machine::{MachineEvidence, Seen};
 use histories::history::nemesis::{Edge, Event, FaultChange, LinkTotals};
 use network::LinkPolicy;
 use reports::progress::RunEvent;
-use workload::fault::files::Damage;
+use workload::fault::files::FileChange;
 use workload::fault::world::{Exit, LeaderStatus, Machines, Message, NodeSignal, Standing, World};
 use workload::fault::{AtCall, CLIENTS, HowDown, Impairment};
 
@@ -333,8 +333,15 @@ impl Machines for RealWorld {
         machines.lose_power(node, torn, targets.written(), recorder.clock())
     }
 
-    fn damage(&mut self, node: &str, damage: &Damage, fault: u64) -> Result<Option<Seen>, String> {
-        self.shared.machines.damage(node, damage, fault, &self.shared.recorder)
+    fn change_files(&mut self, node: &str, change: &FileChange, fault: u64) -> Result<Option<Seen>, String> {
+        let RunContext { machines, recorder, .. } = &*self.shared;
+        match change {
+            FileChange::Damage(damage) => machines.damage(node, damage, fault, recorder),
+            FileChange::Reset => {
+                let seen = machines.reset(node)?;
+                self.shared.replace_machine(node).map(|()| seen)
+            }
+        }
     }
 
     fn repair(&mut self, node: &str) -> Result<(), String> {
@@ -343,11 +350,6 @@ impl Machines for RealWorld {
 
     fn has_disk(&self, node: &str) -> bool {
         self.shared.plan.place_of(node).is_some_and(|place| self.shared.plan.nodes[place].has_disk)
-    }
-
-    fn wipe(&mut self, node: &str) -> Result<Option<Seen>, String> {
-        let seen = self.shared.machines.wipe(node)?;
-        self.shared.replace_machine(node).map(|()| seen)
     }
 
     fn set_disk(&mut self, node: &str, disk: Disk) {

@@ -65,8 +65,7 @@ fn names_of(demand: &Demand) -> Vec<&String> {
         | Demand::Paused { node }
         | Demand::Slow { node, .. }
         | Demand::Unpowered { node, .. }
-        | Demand::Damaged { node, .. }
-        | Demand::Wiped { node }
+        | Demand::Files { node, .. }
         | Demand::Maintained { node, .. }
         | Demand::Disk { node, .. }
         | Demand::Clock { node, .. } => vec![node],

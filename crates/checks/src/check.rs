@@ -32,6 +32,8 @@ pub struct Check {
     pub understands: Understands,
     /// What a run must offer, besides what [follows from its other properties](Check::capabilities).
     pub requires: &'static [Capability],
+    /// Its kinds of violation that hold only of a node which ran and could be reached. They need [`Capability::Processes`].
+    pub silences: &'static [&'static str],
     /// Whether it judges the run as a whole: the final states, or measurements. Reports then do not say in which part of the run
     /// it failed.
     pub of_whole_run: bool,
@@ -155,6 +157,7 @@ impl Check {
         loads: &[&loads::REGISTER],
         understands: Understands::UniqueWrites,
         requires: &[],
+        silences: &[],
         of_whole_run: false,
         keys_are_assertions: false,
         measures: Measures::Other,

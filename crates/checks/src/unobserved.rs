@@ -9,9 +9,6 @@ use crate::causes::Cause;
 use crate::excuses::without;
 use crate::{Check, CheckResult, Measures, Need, Run, Verdict, Violation};
 
-/// The kinds of violation that hold only of a node which ran, had a CPU and could be reached.
-const OF_SILENCE: [&str; 6] =
-    ["never-served", "stopped-serving", "no-answer", "silent", "late", "watcher-behind"];
 const SIGKILL: i32 = 9;
 
 /// Keeps of `result` what needs no such knowledge. `judge` judges another history with the same check.
@@ -22,7 +19,7 @@ pub(crate) fn apply(
     judge: impl Fn(&Run) -> CheckResult,
 ) -> CheckResult {
     let mut result = without(result, |violation| {
-        OF_SILENCE.contains(&violation.kind).then(|| {
+        check.silences.contains(&violation.kind).then(|| {
             format!(
                 "it found `{}`, but the harness has not started the nodes, and so cannot tell whether they ran and could be reached",
                 violation.kind

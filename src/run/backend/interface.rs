@@ -7,10 +7,10 @@ use std::sync::mpsc::{self, Sender};
 use std::time::Duration;
 
 use crate::run::commands::{Commands, Supervised};
+use crate::run::initial_files::InitialFiles;
 use crate::run::outcome::Outcome;
 use crate::run::plan::{NodePlan, ProcessPlan, Site};
 use crate::run::provision;
-use crate::run::wipe::InitialFiles;
 use clients::client::NodeRoute;
 use cluster::{Cluster, ClusterError, Launch, NodeEvent, NodeSpec, Tracing};
 use histories::history::nemesis::LinkTotals;

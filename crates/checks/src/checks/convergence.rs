@@ -72,6 +72,7 @@ pub static CONVERGENCE: Check = Check {
     name: "convergence",
     about: "After all faults are lifted, every replica answers and all hold the same values.",
     needs: &[Need::EveryNode],
+    silences: &["no-answer", "late"],
     of_whole_run: true,
     measures: Measures::Agreement,
     notices: &[DetectedMistake::MissedWrites],

@@ -38,6 +38,7 @@ pub static SERVED: Check = Check {
     about: "Each kind of operation succeeds at least once, and no node stops answering.",
     must_see: &[Sight::Answer],
     default_mode: |_| None,
+    silences: &["never-served", "stopped-serving"],
     of_whole_run: true,
     counted: &[("succeeded", "succeeded", "succeeded")],
     check: served,

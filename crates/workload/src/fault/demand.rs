@@ -6,7 +6,7 @@ use network::Impairment;
 use tracer::{Disk, Point, Skew, Traced};
 
 use super::command::UserFault;
-use super::files::{Damage, FilePattern};
+use super::files::{FileChange, FilePattern};
 
 /// The name of a client program's network, as one end of a link.
 pub const CLIENTS: &str = "clients";
@@ -44,10 +44,8 @@ pub enum Demand {
         /// The call that the fault waits for.
         at_call: Option<AtCall>,
     },
-    /// Beside [`Demand::Down`]: once the node is down, one of its files is damaged.
-    Damaged { node: String, damage: Damage },
-    /// Beside [`Demand::Down`]: once the node is down, its files are set back to what they were before its first start.
-    Wiped { node: String },
+    /// Beside [`Demand::Down`]: once the node is down, its files are changed.
+    Files { node: String, change: FileChange },
     /// The node's disk misbehaves.
     Disk { node: String, disk: Disk },
     /// The node's clock is wrong.

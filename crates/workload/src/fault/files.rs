@@ -57,6 +57,24 @@ impl fmt::Display for FilePattern {
     }
 }
 
+/// What happens to the files of a node that is down.
+#[derive(Clone, Debug, PartialEq)]
+pub enum FileChange {
+    Damage(Damage),
+    /// They are set back to what they were before its first start.
+    Reset,
+}
+
+impl FileChange {
+    /// Why it found nothing to change at `node`.
+    pub(super) fn missed(&self, node: &str) -> String {
+        match self {
+            Self::Damage(_) => format!("{node} has no such file with data in it"),
+            Self::Reset => format!("{node} had stored nothing in files of its own"),
+        }
+    }
+}
+
 /// What happens to one file.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Damage {

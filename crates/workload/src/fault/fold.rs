@@ -51,7 +51,7 @@ pub fn fold<'a>(demands: impl IntoIterator<Item = (&'a Demand, bool)>) -> Desire
             }
             Demand::Unpowered { node, .. } => desired.nodes.entry(node.clone()).or_default().unpowered = true,
             // It happens once, and leaves no state to keep.
-            Demand::Damaged { .. } | Demand::Wiped { .. } | Demand::Maintained { .. } => {}
+            Demand::Files { .. } | Demand::Maintained { .. } => {}
             Demand::Disk { node, disk } => {
                 let all = &mut desired.nodes.entry(node.clone()).or_default().disk;
                 all.syncs_fail |= disk.syncs_fail;

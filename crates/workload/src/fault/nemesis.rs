@@ -388,7 +388,7 @@ impl<W: World> Nemesis<W> {
                     && !state.evidence.stopped.contains(node)
                     && self.node(node).is_some_and(|node| node.alive && !ending(node))
             }
-            Demand::Unpowered { node, .. } | Demand::Damaged { node, .. } | Demand::Wiped { node } => {
+            Demand::Unpowered { node, .. } | Demand::Files { node, .. } => {
                 !state.machines.is_done(node) && will_end(node)
             }
             Demand::Link { .. } | Demand::Disk { .. } | Demand::Clock { .. } | Demand::Maintained { .. } => {
@@ -675,8 +675,7 @@ impl<W: World> Nemesis<W> {
                 }
                 // See `conclude_machines`.
                 Demand::Unpowered { .. }
-                | Demand::Damaged { .. }
-                | Demand::Wiped { .. }
+                | Demand::Files { .. }
                 | Demand::Disk { .. }
                 | Demand::Clock { .. }
                 | Demand::Maintained { .. } => None,

@@ -10,7 +10,7 @@ use histories::history::machine::{MachineEvidence, Seen};
 use tracer::{Counts, Disk, Skew};
 
 use super::command::Command;
-use super::files::Damage;
+use super::files::FileChange;
 use super::{AtCall, HowDown, Impairment, ScheduledFault};
 
 /// A signal to a node's processes.
@@ -86,14 +86,12 @@ pub trait Machines: Send {
     fn release_syncs(&mut self, node: &str);
     /// Takes from a node that is down what it has not synced, and all else that a reboot ends. The error says why that failed.
     fn lose_power(&mut self, node: &str, torn: Option<u64>) -> Result<Seen, String>;
-    /// Damages a file of a node that is down; `None`: it has no such file.
-    fn damage(&mut self, node: &str, damage: &Damage, fault: u64) -> Result<Option<Seen>, String>;
+    /// Changes the files of a node that is down; `None`: it has none to which that applies.
+    fn change_files(&mut self, node: &str, change: &FileChange, fault: u64) -> Result<Option<Seen>, String>;
     /// Undoes the damage to the files of a node that is down, as far as it has left them alone.
     fn repair(&mut self, node: &str) -> Result<(), String>;
     /// Whether `node` is declared to keep its data across a restart.
     fn has_disk(&self, node: &str) -> bool;
-    /// Sets back the files of a node that is down; `None`: it should have stored data, and none was found.
-    fn wipe(&mut self, node: &str) -> Result<Option<Seen>, String>;
     fn set_disk(&mut self, node: &str, disk: Disk);
     fn set_clock(&mut self, node: &str, skew: Skew);
     /// What the node's tracer has counted since the start of the run.

@@ -67,6 +67,7 @@ pub static LOG: Check = Check {
     about: "Every node's log has every acknowledged message, once, in one order, and subscribers are sent that order.",
     default_mode: |_| None,
     measures: Measures::Failover,
+    silences: &["silent"],
     check: |run| {
         let history = run.history;
         let cleaned = WithoutOwnTexts::new(history, "publish");

@@ -45,6 +45,7 @@ pub static WATCH: Check = Check {
     about: "Watchers get the events that they are promised, in order, also when they resume.",
     default_mode: |_| None,
     needs: &[Need::Events],
+    silences: &["watcher-behind"],
     // It counts events itself, where the other sights count answers.
     must_see: &[Sight::Answer],
     counted: &[

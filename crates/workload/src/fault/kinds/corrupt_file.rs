@@ -8,7 +8,7 @@ use serde_json::json;
 use super::kind::{Effect, Fault, FaultKind, node, optional, pattern_schema, table};
 use crate::fault::Demand;
 use crate::fault::draw::Draw;
-use crate::fault::files::{Damage, FilePattern, HowDamaged};
+use crate::fault::files::{Damage, FileChange, FilePattern, HowDamaged};
 use crate::fault::target::Target;
 use checks::Capability;
 use config::{Field, Key, Val, key, table_schema, units};
@@ -105,7 +105,8 @@ impl Fault for CorruptFile {
         let demand = |node: String| {
             // Equal files of two nodes are damaged in different places.
             let seed = histories::seed::Rng::new(seed, &node).bits();
-            Demand::Damaged { node, damage: Damage { path: self.path.clone(), how: self.how, seed } }
+            let change = FileChange::Damage(Damage { path: self.path.clone(), how: self.how, seed });
+            Demand::Files { node, change }
         };
         Effect::on_nodes(label, table(settings), nodes, demand).with_kill()
     }

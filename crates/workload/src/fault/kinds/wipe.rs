@@ -6,6 +6,7 @@ use super::kind::{Effect, Fault, FaultKind};
 use super::node_fault::NodeFault;
 use crate::fault::Demand;
 use crate::fault::draw::Draw;
+use crate::fault::files::FileChange;
 use crate::fault::target::Target;
 use checks::Capability;
 
@@ -24,7 +25,8 @@ pub(super) static WIPE: FaultKind = FaultKind {
 struct Wipe(NodeFault);
 
 fn fault(target: Target) -> Box<dyn Fault> {
-    Box::new(Wipe(NodeFault { target, verb: "wipe", demand: |node| Demand::Wiped { node } }))
+    let demand = |node| Demand::Files { node, change: FileChange::Reset };
+    Box::new(Wipe(NodeFault { target, verb: "wipe", demand }))
 }
 
 impl Fault for Wipe {

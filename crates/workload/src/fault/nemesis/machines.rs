@@ -154,23 +154,9 @@ impl<W: World> Nemesis<W> {
                     Demand::Unpowered { node, torn, .. } if is_down(node) && !state.is_done(node) => {
                         (node, machines.lose_power(node, *torn).map_err(Miss::Failed))
                     }
-                    Demand::Damaged { node, damage } if is_down(node) && !state.is_done(node) => {
-                        let none = || Miss::NoTarget(format!("{node} has no such file with data in it"));
-                        (
-                            node,
-                            machines
-                                .damage(node, damage, scheduled.id)
-                                .map_err(Miss::Failed)
-                                .and_then(|seen| seen.ok_or_else(none)),
-                        )
-                    }
-                    Demand::Wiped { node } if is_down(node) && !state.is_done(node) => {
-                        let none =
-                            || Miss::NoTarget(format!("{node} had stored nothing in files of its own"));
-                        (
-                            node,
-                            machines.wipe(node).map_err(Miss::Failed).and_then(|seen| seen.ok_or_else(none)),
-                        )
+                    Demand::Files { node, change } if is_down(node) && !state.is_done(node) => {
+                        let seen = machines.change_files(node, change, scheduled.id).map_err(Miss::Failed);
+                        (node, seen.and_then(|seen| seen.ok_or_else(|| Miss::NoTarget(change.missed(node)))))
                     }
                     _ => continue,
                 };
@@ -188,7 +174,7 @@ impl<W: World> Nemesis<W> {
                         }
                     }
                     if let Seen::Wipe { files, .. } = seen {
-                        *state.wiped.get_or_insert(0) += files;
+                        *state.files_lost.get_or_insert(0) += files;
                     }
                     for seen in std::iter::once(seen).chain(interrupted) {
                         machines.record(&MachineEvidence {
@@ -212,7 +198,7 @@ impl<W: World> Nemesis<W> {
         evidence: &mut Evidence,
         now: Duration,
     ) -> Option<String> {
-        if state.wiped == Some(0) {
+        if state.files_lost == Some(0) {
             evidence.idle = Some(true);
         }
         let mut results = Vec::new();
@@ -220,7 +206,7 @@ impl<W: World> Nemesis<W> {
             let unreached =
                 |node: &str| Err(Miss::Failed(format!("the harness did not get at the machine of {node}")));
             results.push(match &demand {
-                Demand::Unpowered { node, .. } | Demand::Damaged { node, .. } | Demand::Wiped { node } => {
+                Demand::Unpowered { node, .. } | Demand::Files { node, .. } => {
                     state.done.remove(node).unwrap_or_else(|| unreached(node))
                 }
                 Demand::Disk { node, .. } | Demand::Clock { node, .. } => match state.counts.get(node) {

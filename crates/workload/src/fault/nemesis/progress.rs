@@ -26,8 +26,8 @@ pub(super) struct MachineFault {
     pub counts: BTreeMap<String, Counts>,
     /// The nodes whose files it has dealt with.
     pub done: BTreeMap<String, Result<(), Miss>>,
-    /// How many files it has taken from them, if it is a wipe.
-    pub wiped: Option<u64>,
+    /// How many files it has taken from them, if it sets their files back.
+    pub files_lost: Option<u64>,
 }
 
 /// Why a fault did nothing to a node.

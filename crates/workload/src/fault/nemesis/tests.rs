@@ -7,7 +7,7 @@ use parking_lot::Mutex;
 
 use super::*;
 use crate::fault::AtCall;
-use crate::fault::files::{Damage, HowDamaged};
+use crate::fault::files::{Damage, FileChange, HowDamaged};
 use crate::fault::kinds::{Draw, find};
 use crate::fault::occurrence::Occurrence;
 use crate::fault::pending::When;
@@ -178,7 +178,7 @@ impl Machines for FakeWorld {
         self.say(format!("undo {node}"));
         Ok(Seen::PowerLoss { at_sync: None, writes: 0, syncs: 0, files: vec![], names: vec![] })
     }
-    fn damage(&mut self, _: &str, _: &Damage, _: u64) -> Result<Option<Seen>, String> {
+    fn change_files(&mut self, _: &str, _: &FileChange, _: u64) -> Result<Option<Seen>, String> {
         Ok(None)
     }
     fn repair(&mut self, node: &str) -> Result<(), String> {
@@ -187,9 +187,6 @@ impl Machines for FakeWorld {
     }
     fn has_disk(&self, _: &str) -> bool {
         self.has_disks
-    }
-    fn wipe(&mut self, _: &str) -> Result<Option<Seen>, String> {
-        Ok(None)
     }
 
     fn set_disk(&mut self, node: &str, disk: Disk) {
@@ -340,8 +337,8 @@ fn the_heal_restarts_a_node_that_has_not_written_since_a_disk_error_unless_that_
 
 #[test]
 fn a_fault_on_a_machine_that_finds_nothing_to_act_on_says_so() {
-    let damage = Damage { path: None, how: HowDamaged::Flip(1), seed: 0 };
-    let damaged = [down(HowDown::Kill), vec![Demand::Damaged { node: "B".into(), damage }]].concat();
+    let change = FileChange::Damage(Damage { path: None, how: HowDamaged::Flip(1), seed: 0 });
+    let damaged = [down(HowDown::Kill), vec![Demand::Files { node: "B".into(), change }]].concat();
     let full = Demand::Disk { node: "B".into(), disk: Disk { is_full: true, ..Disk::default() } };
     for (demands, why) in [
         (damaged, "B has no such file with data in it"),

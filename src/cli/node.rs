@@ -179,8 +179,7 @@ struct MaelstromArgs {
 }
 
 fn parse_id(text: &str) -> Result<String, String> {
-    let good = |c: char| c.is_ascii_alphanumeric() || "-_.".contains(c);
-    if !text.is_empty() && text.len() <= 64 && text.chars().all(good) {
+    if nodes::serve::is_id(text) {
         return Ok(text.to_owned());
     }
     Err("expected 1 to 64 letters, digits, `-`, `_` or `.`".into())

@@ -231,14 +231,17 @@ fn sync_directory(directory: &Path) -> io::Result<()> {
 }
 
 fn encode(record: &impl Serialize) -> io::Result<Vec<u8>> {
-    let body = serde_json::to_vec(record)?;
-    let mut line = format!("{:08x} ", crc32(&body)).into_bytes();
-    line.extend_from_slice(&body);
+    let mut line = with_checksum(&serde_json::to_vec(record)?);
     line.push(b'\n');
     Ok(line)
 }
 
-fn decode<R: DeserializeOwned>(line: &[u8]) -> Option<R> {
+/// `body` behind its checksum: eight hexadecimal digits and a space.
+pub(crate) fn with_checksum(body: &[u8]) -> Vec<u8> {
+    [format!("{:08x} ", crc32(body)).as_bytes(), body].concat()
+}
+
+pub(crate) fn decode<R: DeserializeOwned>(line: &[u8]) -> Option<R> {
     let (sum, body) = line.split_at_checked(9)?;
     let sum = std::str::from_utf8(sum).ok()?.strip_suffix(' ')?;
     let intact = u32::from_str_radix(sum, 16).ok()? == crc32(body);

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use axum::Router;
 use axum::serve::ListenerExt as _;
-use tokio::net::TcpListener;
+use tokio::net::{TcpListener, TcpStream};
 use tokio::signal::unix::{SignalKind, signal};
 use tokio::sync::oneshot;
 
@@ -48,6 +48,12 @@ pub fn of_bug(bug: Option<impl clap::ValueEnum>) -> String {
     name.map_or_else(String::new, |name| format!(", bug: {}", name.get_name()))
 }
 
+/// Whether `text` can be the name of a node.
+pub fn is_id(text: &str) -> bool {
+    let good = |c: char| c.is_ascii_alphanumeric() || "-_.".contains(c);
+    (1..=64).contains(&text.len()) && text.chars().all(good)
+}
+
 /// Runs `node` to its end on a new runtime.
 pub fn block_on(node: impl Future<Output = Result<(), NodeError>>) -> Result<(), NodeError> {
     // One thread is enough, and several nodes share the machine with the clients.
@@ -67,6 +73,16 @@ pub async fn listen(host: &str, port: u16) -> Result<(TcpListener, SocketAddr), 
     let listener = TcpListener::bind((host, port)).await.map_err(refused)?;
     let address = listener.local_addr().map_err(refused)?;
     Ok((listener, address))
+}
+
+/// The next connection. After a failure, as when too many files are open, it waits for `pause` and tries again.
+pub async fn accept(listener: &TcpListener, pause: Duration) -> TcpStream {
+    loop {
+        match listener.accept().await {
+            Ok((stream, _)) => return stream,
+            Err(_) => tokio::time::sleep(pause).await,
+        }
+    }
 }
 
 /// Serves `app` until SIGTERM or SIGINT, or until the log cannot be written: then no more writes may be acknowledged.

@@ -25,9 +25,15 @@ impl Change {
     pub fn is_under_way(&self) -> bool {
         self.promised > (0, 0)
     }
+
+    pub(super) fn promise(&mut self, ballot: Ballot, now: u64) {
+        self.promised = ballot;
+        self.latest = self.latest.max(ballot);
+        self.promised_at = now;
+    }
 }
 
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub(super) struct Attempt {
     pub(super) ballot: Ballot,
     pub(super) reports: BTreeMap<Rank, Report>,
@@ -36,12 +42,4 @@ pub(super) struct Attempt {
     /// The proposed outcome.
     pub(super) next: Option<Arc<Next>>,
     pub(super) accepted_by: BTreeSet<Rank>,
-}
-
-impl Change {
-    pub(super) fn promise(&mut self, ballot: Ballot, now: u64) {
-        self.promised = ballot;
-        self.latest = self.latest.max(ballot);
-        self.promised_at = now;
-    }
 }

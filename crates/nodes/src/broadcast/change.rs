@@ -7,7 +7,7 @@
 //!
 //! Timeouts only decide when to try. A member may wrongly suspect others, but cannot remove them without a majority.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use super::agreement::Attempt;
@@ -117,13 +117,7 @@ impl Core {
             return;
         }
         let ballot = (change.latest.0 + 1, self.me);
-        change.attempt = Some(Attempt {
-            ballot,
-            reports: BTreeMap::new(),
-            accepted: None,
-            next: None,
-            accepted_by: BTreeSet::new(),
-        });
+        change.attempt = Some(Attempt { ballot, ..Attempt::default() });
         let view = view.number;
         self.send_all(Message::Prepare { view, ballot });
         self.send(self.me, Message::Prepare { view, ballot });

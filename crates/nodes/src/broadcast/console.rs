@@ -59,30 +59,15 @@ fn read_line(input: &mut impl io::BufRead) -> Option<Result<String, String>> {
     input.take(limit).read_until(b'\n', &mut line).ok().filter(|length| *length > 0)?;
     let is_cut = line.len() as u64 == limit && !line.ends_with(b"\n");
     if is_cut {
-        skip_line(input);
+        // Reading the next line will report an error.
+        let _ = input.skip_until(b'\n');
     }
-    if line.ends_with(b"\n") {
-        line.pop();
-    }
-    if line.ends_with(b"\r") {
-        line.pop();
-    }
+    line.pop_if(|end| *end == b'\n');
+    line.pop_if(|end| *end == b'\r');
     if is_cut || line.len() > MAX_TEXT_BYTES {
         return Some(Err(format!("the line has more than {MAX_TEXT_BYTES} bytes")));
     }
     Some(String::from_utf8(line).map_err(|error| format!("the line is not UTF-8: {}", error.utf8_error())))
-}
-
-/// Skips the rest of a line.
-fn skip_line(input: &mut impl io::BufRead) {
-    let mut rest = Vec::new();
-    while !rest.ends_with(b"\n") {
-        rest.clear();
-        // The end of the input, or an error that reading the next line will report.
-        if input.take(MAX_TEXT_BYTES as u64).read_until(b'\n', &mut rest).unwrap_or(0) == 0 {
-            return;
-        }
-    }
 }
 
 #[cfg(test)]

@@ -4,6 +4,8 @@ use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 
+use crate::log;
+
 /// The longest message of a user, in bytes. It fits into a datagram even if each byte takes six in JSON.
 pub const MAX_TEXT_BYTES: usize = 8192;
 /// The longest frame, in bytes.
@@ -222,18 +224,12 @@ impl Frame {
     /// The encoded frame: eight hex digits of CRC-32, a space, and JSON. The checksum detects corruption.
     pub fn encode(&self) -> Vec<u8> {
         // Serializing a frame cannot fail.
-        let body = serde_json::to_vec(self).unwrap_or_default();
-        let mut bytes = format!("{:08x} ", crc32fast::hash(&body)).into_bytes();
-        bytes.extend_from_slice(&body);
-        bytes
+        log::with_checksum(&serde_json::to_vec(self).unwrap_or_default())
     }
 
     /// Decodes the output of [`Frame::encode`]; `None` if it is invalid.
     pub fn decode(bytes: &[u8]) -> Option<Frame> {
-        let (sum, body) = bytes.split_at_checked(9)?;
-        let sum = std::str::from_utf8(sum).ok()?.strip_suffix(' ')?;
-        let intact = u32::from_str_radix(sum, 16).ok()? == crc32fast::hash(body);
-        intact.then(|| serde_json::from_slice(body).ok()).flatten()
+        log::decode(bytes)
     }
 }
 

@@ -4,11 +4,12 @@
 //! all tables.
 
 use std::collections::BTreeMap;
-use std::fmt::Write as _;
 use std::path::Path;
 use std::sync::Arc;
 
 use serde::Deserialize;
+
+use crate::serve::is_id;
 
 /// The most processes in a table. The cost of a message grows with the square of it.
 const MAX_PEERS: usize = 64;
@@ -80,11 +81,7 @@ impl Table {
         match rows.iter().position(|row| *row.id == *id) {
             Some(me) => Ok(Table { rows, me }),
             None => {
-                let mut known = String::new();
-                for row in &rows {
-                    // Writing to a string cannot fail.
-                    let _ = write!(known, "{}{}", if known.is_empty() { "" } else { ", " }, row.id);
-                }
+                let known = rows.iter().map(|row| &*row.id).collect::<Vec<_>>().join(", ");
                 Err(format!("there is no {id:?}, only {known}: its own row says where it listens"))
             }
         }
@@ -115,11 +112,6 @@ fn parse_lines(text: &str) -> Result<Vec<Row>, String> {
         }
     }
     Ok(rows)
-}
-
-fn is_id(text: &str) -> bool {
-    let good = |c: char| c.is_ascii_alphanumeric() || "-_.".contains(c);
-    (1..=64).contains(&text.len()) && text.chars().all(good)
 }
 
 #[cfg(test)]

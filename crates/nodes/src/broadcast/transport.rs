@@ -121,13 +121,7 @@ impl Transport {
 
 async fn accept(listener: TcpListener, frames: Sender<Frame>) {
     loop {
-        match listener.accept().await {
-            Ok((stream, _)) => {
-                task::spawn(read_lines(stream, frames.clone()));
-            }
-            // For example too many open files, which may be temporary.
-            Err(_) => tokio::time::sleep(RECONNECT).await,
-        }
+        task::spawn(read_lines(serve::accept(&listener, RECONNECT).await, frames.clone()));
     }
 }
 

@@ -54,7 +54,7 @@ pub struct Record {
 }
 
 /// The clock, the store, and pending writes for the log and the peers.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub struct State {
     id: String,
     bug: Option<Bug>,
@@ -75,19 +75,7 @@ impl State {
     pub fn recover(id: &str, bug: Option<Bug>, clock_skew_ms: i64, records: Vec<Record>) -> Self {
         let clock = records.last().map_or(0, |record| record.clock);
         let clock = if bug == Some(Bug::ClockReset) { 0 } else { clock };
-        let mut state = State {
-            id: id.to_owned(),
-            bug,
-            rarely: Rarely::default(),
-            owes_old_answer: false,
-            clock_skew_ms,
-            clock,
-            store: BTreeMap::new(),
-            replaced: BTreeMap::new(),
-            seq: 0,
-            pending: None,
-            outgoing: VecDeque::new(),
-        };
+        let mut state = State { id: id.to_owned(), bug, clock_skew_ms, clock, ..State::default() };
         for write in records.into_iter().flat_map(|record| record.writes) {
             state.insert(write);
         }

@@ -26,6 +26,7 @@ struct Batch {
     requests: BTreeMap<String, Json>,
 }
 
+#[derive(Default)]
 pub struct Ordered {
     bug: Option<Bug>,
     state: State,
@@ -49,20 +50,7 @@ pub struct Ordered {
 
 impl Ordered {
     pub fn new(bug: Option<Bug>) -> Self {
-        Self {
-            bug,
-            state: State::new(bug),
-            next: 0,
-            last_author: String::new(),
-            ahead: BTreeMap::new(),
-            performed: HashSet::new(),
-            proposals: BTreeMap::new(),
-            waiting: HashMap::new(),
-            received: 0,
-            asked: HashMap::new(),
-            patience: 0,
-            window: None,
-        }
+        Self { bug, state: State::new(bug), ..Self::default() }
     }
 
     fn skips_log(&self, message: &Message) -> bool {

@@ -10,6 +10,7 @@ use super::wire::{KEY_MISSING, PRECONDITION_FAILED, error, unsupported};
 /// The most messages of one log in an answer.
 const MAX_POLLED: usize = 10;
 
+#[derive(Default)]
 pub struct State {
     bug: Option<Bug>,
     /// Registers, and lists.
@@ -20,7 +21,7 @@ pub struct State {
 
 impl State {
     pub fn new(bug: Option<Bug>) -> Self {
-        Self { bug, values: HashMap::new(), logs: HashMap::new(), committed: HashMap::new() }
+        Self { bug, ..Self::default() }
     }
 
     /// Returns the body of the reply.

@@ -77,8 +77,7 @@ fn member(node: &Yaml<'_>) -> Result<Member, String> {
         (None, Some(number)) => number.to_string(),
         (None, None) => return Err("its id is no word".into()),
     };
-    let good = |letter: char| letter.is_ascii_alphanumeric() || "-_.".contains(letter);
-    if id.is_empty() || id.len() > 64 || !id.chars().all(good) {
+    if !crate::serve::is_id(&id) {
         return Err(format!("its id is {id:?}, expected 1 to 64 letters, digits, `-`, `_` or `.`"));
     }
     let host = match node.as_mapping_get("host") {

@@ -13,6 +13,7 @@ use tokio::time::{sleep, timeout};
 use super::config::Member;
 use super::node::Node;
 use super::rpc::Envelope;
+use crate::serve::accept;
 use crate::task;
 
 /// The most queued messages for one peer.
@@ -65,10 +66,7 @@ async fn deliver(mut stream: TcpStream, queue: &mut mpsc::Receiver<Bytes>) {
 /// Receives messages of the other nodes, for ever.
 pub async fn listen(node: Arc<Node>, listener: TcpListener) {
     loop {
-        let Ok((stream, _)) = listener.accept().await else {
-            sleep(PAUSE).await;
-            continue;
-        };
+        let stream = accept(&listener, PAUSE).await;
         let node = Arc::clone(&node);
         task::spawn(async move {
             if let Err(error) = hear(&node, stream).await {

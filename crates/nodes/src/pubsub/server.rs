@@ -10,13 +10,13 @@ use tokio::net::tcp::OwnedWriteHalf;
 use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::{Mutex, watch};
 use tokio::task::JoinSet;
-use tokio::time::sleep;
 
 use super::command::{self, Command};
 use super::node::Node;
 use super::replica::Answer;
 use super::rpc::Outcome;
 use super::topics::Placed;
+use crate::serve::accept;
 use crate::task;
 
 /// The timeout for publishing and for strong reads.
@@ -33,10 +33,7 @@ const PAUSE: Duration = Duration::from_millis(50);
 /// Serves clients, for ever.
 pub async fn serve(node: Arc<Node>, listener: TcpListener) {
     loop {
-        let Ok((stream, _)) = listener.accept().await else {
-            sleep(PAUSE).await;
-            continue;
-        };
+        let stream = accept(&listener, PAUSE).await;
         let node = Arc::clone(&node);
         task::spawn(async move { Connection::new(node, stream).run().await });
     }

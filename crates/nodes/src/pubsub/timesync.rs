@@ -10,6 +10,7 @@ use tokio::time::{sleep, timeout};
 
 use super::config::Member;
 use super::node::Node;
+use crate::serve::accept;
 use crate::task;
 
 /// The interval between two requests.
@@ -37,10 +38,7 @@ struct Answer {
 /// Answers requests, for ever.
 pub async fn tell(node: Arc<Node>, listener: TcpListener) {
     loop {
-        let Ok((stream, _)) = listener.accept().await else {
-            sleep(PERIOD).await;
-            continue;
-        };
+        let stream = accept(&listener, PERIOD).await;
         let node = Arc::clone(&node);
         task::spawn(async move {
             let _ = stream.set_nodelay(true);

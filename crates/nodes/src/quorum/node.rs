@@ -117,13 +117,7 @@ impl Node {
         let outcome = act(&mut state, now);
         // Under the lock, so that standings are published in order.
         let standing = state.standing();
-        self.standing.send_if_modified(|last| {
-            let changed = *last != standing;
-            if changed {
-                *last = standing;
-            }
-            changed
-        });
+        self.standing.send_if_modified(|last| std::mem::replace(last, standing) != *last);
         drop(state);
         self.kept.wake();
         outcome
@@ -185,14 +179,7 @@ impl Node {
         let answer: A =
             serde_json::from_slice(&body).map_err(|error| HttpError::Broken(error.to_string()))?;
         let (name, term) = answer.from();
-        let is_news = {
-            let mut known = peer.name.lock();
-            let is_news = known.as_deref() != Some(name);
-            if is_news {
-                *known = Some(name.to_owned());
-            }
-            is_news
-        };
+        let is_news = peer.name.lock().replace(name.to_owned()).as_deref() != Some(name);
         if name == self.id {
             // The peer is this node itself, or has the same name: its answers must not count.
             if is_news {

@@ -30,6 +30,10 @@ const LEVELS: [&str; 3] = ["strong", "eventual", "read_your_writes"];
 
 type Shared = State<Arc<App>>;
 type Fields = Map<String, Json>;
+/// The key, the query and the headers of a request, from which [`Asked`] is parsed.
+type Head =
+    (Result<Path<String>, PathRejection>, Result<Query<BTreeMap<String, String>>, QueryRejection>, HeaderMap);
+type Body = Result<Bytes, BytesRejection>;
 
 /// The endpoints for clients and peers.
 pub fn router(app: Arc<App>) -> Router {
@@ -59,25 +63,14 @@ async fn make_room(State(app): Shared, request: Request, next: Next) -> Result<R
 
 // --- Writes ---
 
-async fn put(
-    State(app): Shared,
-    key: Result<Path<String>, PathRejection>,
-    headers: HeaderMap,
-    query: Result<Query<BTreeMap<String, String>>, QueryRejection>,
-    body: Result<Bytes, BytesRejection>,
-) -> Result<Response, Refusal> {
-    let asked = Asked::parse(&app, key, query, &headers)?;
+async fn put(State(app): Shared, head: Head, body: Body) -> Result<Response, Refusal> {
+    let asked = Asked::parse(&app, head)?;
     let value = app.parse_value(body)?;
     Ok(write_answer(&app, asked, Some(value)).await)
 }
 
-async fn delete(
-    State(app): Shared,
-    key: Result<Path<String>, PathRejection>,
-    headers: HeaderMap,
-    query: Result<Query<BTreeMap<String, String>>, QueryRejection>,
-) -> Result<Response, Refusal> {
-    let asked = Asked::parse(&app, key, query, &headers)?;
+async fn delete(State(app): Shared, head: Head) -> Result<Response, Refusal> {
+    let asked = Asked::parse(&app, head)?;
     Ok(write_answer(&app, asked, None).await)
 }
 
@@ -134,13 +127,8 @@ async fn write_answer(app: &App, asked: Asked, value: Option<Json>) -> Response 
 
 // --- Reads ---
 
-async fn read(
-    State(app): Shared,
-    key: Result<Path<String>, PathRejection>,
-    headers: HeaderMap,
-    query: Result<Query<BTreeMap<String, String>>, QueryRejection>,
-) -> Result<Response, Refusal> {
-    let Asked { key, level, token } = Asked::parse(&app, key, query, &headers)?;
+async fn read(State(app): Shared, head: Head) -> Result<Response, Refusal> {
+    let Asked { key, level, token } = Asked::parse(&app, head)?;
     let node = &app.node;
     let found: Result<Found, Unreachable> = match level {
         "eventual" => Ok(read::eventual(node, &key).await),
@@ -216,26 +204,15 @@ fn prefix_of_set(key: &str) -> String {
     format!("set {} ", Json::from(key))
 }
 
-async fn add(
-    State(app): Shared,
-    key: Result<Path<String>, PathRejection>,
-    headers: HeaderMap,
-    query: Result<Query<BTreeMap<String, String>>, QueryRejection>,
-    body: Result<Bytes, BytesRejection>,
-) -> Result<Response, Refusal> {
-    let asked = Asked::parse(&app, key, query, &headers)?;
+async fn add(State(app): Shared, head: Head, body: Body) -> Result<Response, Refusal> {
+    let asked = Asked::parse(&app, head)?;
     let element = app.parse_value(body)?;
     let key = format!("{}{element}", prefix_of_set(&asked.key));
     Ok(write_answer(&app, Asked { key, ..asked }, Some(element)).await)
 }
 
-async fn elements(
-    State(app): Shared,
-    key: Result<Path<String>, PathRejection>,
-    headers: HeaderMap,
-    query: Result<Query<BTreeMap<String, String>>, QueryRejection>,
-) -> Result<Response, Refusal> {
-    let Asked { key, .. } = Asked::parse(&app, key, query, &headers)?;
+async fn elements(State(app): Shared, head: Head) -> Result<Response, Refusal> {
+    let Asked { key, .. } = Asked::parse(&app, head)?;
     let elements = read::own_values(&app.node, &prefix_of_set(&key)).await;
     Ok(say(StatusCode::OK, app.spelling.object([("key", key.into()), ("elements", elements.into())]), None))
 }
@@ -250,12 +227,7 @@ struct Asked {
 }
 
 impl Asked {
-    fn parse(
-        app: &App,
-        key: Result<Path<String>, PathRejection>,
-        query: Result<Query<BTreeMap<String, String>>, QueryRejection>,
-        headers: &HeaderMap,
-    ) -> Result<Self, Refusal> {
+    fn parse(app: &App, (key, query, headers): Head) -> Result<Self, Refusal> {
         let bad = |why: &str| app.refuse(StatusCode::BAD_REQUEST, why);
         let Path(key) = key.map_err(|rejection| bad(&rejection.body_text()))?;
         app.check_key(&key)?;

@@ -20,7 +20,6 @@ use super::leader::confirm;
 use super::message::{Done, Heartbeat, Item, Replicate, Version};
 use super::node::{Node, Peer};
 use super::state::Role;
-use crate::http::HttpError;
 use crate::random;
 use crate::task;
 
@@ -54,13 +53,6 @@ pub enum NotBegun {
     NotLeader,
     /// [`Bug::RefusesWithQuorum`]
     Refused,
-}
-
-/// The meaning of a peer's answer to a write.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Ack {
-    Stored,
-    Confirmed,
 }
 
 /// The requests to the peers.
@@ -143,9 +135,9 @@ pub async fn gather(
             let (node, peer, item) = (Arc::clone(node), Arc::clone(peer), Arc::clone(item));
             let sender = sender.clone();
             task::spawn(async move {
-                if let Some(ack) = persuade(&node, &peer, ask, (term, &item), deadline).await {
+                if persuade(&node, &peer, ask, (term, &item), deadline).await.is_some() {
                     // Fails if the write was decided already.
-                    let _ = sender.send((peer.index, ack));
+                    let _ = sender.send((peer.index, ask));
                 }
             });
         }
@@ -172,9 +164,9 @@ pub async fn gather(
         let acks = tokio::select! {
             // Answers that have arrived count even if the deadline has passed while the process was paused.
             biased;
-            Some((peer, ack)) = acks.recv() => {
+            Some((peer, ask)) = acks.recv() => {
                 confirmed[peer] = true;
-                stored[peer] |= ack == Ack::Stored;
+                stored[peer] |= ask == Ask::Store;
                 continue;
             }
             () = node.kept.on_disk(seq), if !own => {
@@ -195,24 +187,21 @@ async fn persuade(
     ask: Ask,
     (term, item): (u64, &Arc<Item>),
     deadline: Instant,
-) -> Option<Ack> {
+) -> Option<()> {
     let leader_id = node.id.clone();
     let store = Replicate { term, leader_id: leader_id.clone(), item: Arc::clone(item) };
     let beat = Heartbeat { term, leader_id, settled: Arc::default() };
     loop {
         let left = deadline.checked_duration_since(Instant::now()).filter(|left| !left.is_zero())?;
         let patience = left.min(ATTEMPT);
-        let (answer, ack) = match ask {
-            Ask::Confirm => (confirm(node, peer, &beat, patience).await, Ack::Confirmed),
+        let answer = match ask {
+            Ask::Confirm => confirm(node, peer, &beat, patience).await,
             Ask::Store => {
-                let done: Result<Done, HttpError> =
-                    node.ask(peer, "/internal/replicate", &store, patience).await;
-                (done.map(|done| done.success), Ack::Stored)
+                node.ask(peer, "/internal/replicate", &store, patience).await.map(|done: Done| done.success)
             }
         };
         match answer {
-            Ok(true) => return Some(ack),
-            Ok(false) => return None,
+            Ok(has_agreed) => return has_agreed.then_some(()),
             Err(_) => sleep(PAUSE).await,
         }
     }

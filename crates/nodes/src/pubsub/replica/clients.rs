@@ -89,12 +89,9 @@ impl Replica {
         rounds[me] = leading.round;
         rounds.sort_unstable();
         let confirmed = rounds[rounds.len() - majority];
-        let (ready, waiting) =
-            std::mem::take(&mut leading.reads).into_iter().partition(|read| read.round <= confirmed);
-        leading.reads = waiting;
-        let (ready, commit): (Vec<Confirming>, u64) = (ready, self.commit);
+        let ready: Vec<Confirming> = leading.reads.extract_if(.., |read| read.round <= confirmed).collect();
         for read in ready {
-            self.read_at(read.asker, Some(commit));
+            self.read_at(read.asker, Some(self.commit));
         }
     }
 

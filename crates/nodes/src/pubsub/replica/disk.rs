@@ -1,15 +1,12 @@
 //! Persistence and recovery of a replica.
 
-use std::collections::{BTreeMap, VecDeque};
-
 use serde::{Deserialize, Serialize};
 
 use super::entries::Entries;
-use super::underway::Dirty;
-use super::{Replica, Role, Setup};
+use super::{Replica, Setup};
 use crate::kept::Logged;
 use crate::pubsub::bug::Bug;
-use crate::pubsub::entry::{Entry, Now, Stamp};
+use crate::pubsub::entry::{Entry, Now};
 use crate::pubsub::topics::{Snapshot, Topics};
 
 /// The delay with which [`Bug::NoFsync`] writes entries, in ms.
@@ -40,34 +37,8 @@ pub struct Tail {
 impl Replica {
     /// Restores a replica from the `records` of its file.
     pub fn recover(setup: Setup, records: Vec<Record>, now: Now) -> Self {
-        let mut replica = Replica {
-            random: setup.seed | 1,
-            now,
-            term: 0,
-            vote: None,
-            log: Entries::default(),
-            dirty: Dirty::default(),
-            seq: 0,
-            promised_seq: 0,
-            durable_seq: 0,
-            durable: 0,
-            unsynced: VecDeque::new(),
-            role: Role::Follower,
-            leader: None,
-            heard_ms: None,
-            election_ms: 0,
-            commit: 0,
-            applied: 0,
-            topics: Topics::new(setup.bug),
-            stamp: Stamp::default(),
-            incoming: None,
-            proposed: BTreeMap::new(),
-            reads: Vec::new(),
-            outbox: VecDeque::new(),
-            answers: Vec::new(),
-            notes: Vec::new(),
-            setup,
-        };
+        let topics = Topics::new(setup.bug);
+        let mut replica = Replica { random: setup.seed | 1, now, topics, setup, ..Replica::default() };
         for record in records {
             (replica.term, replica.vote) = (record.term, record.vote);
             if let Some(snapshot) = record.snapshot {

@@ -40,7 +40,7 @@ pub const LEASE_MS: u64 = 1000;
 const MAX_OUTBOX: usize = 10_000;
 
 /// The settings of a replica.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Default)]
 pub struct Setup {
     /// All nodes' names, sorted.
     pub members: Vec<String>,
@@ -55,8 +55,9 @@ pub struct Setup {
     pub seed: u64,
 }
 
-#[derive(Debug)]
+#[derive(Debug, Default)]
 enum Role {
+    #[default]
     Follower,
     Candidate {
         /// Whether this is a pre-vote.
@@ -107,7 +108,7 @@ pub struct Outputs {
     pub notes: Vec<String>,
 }
 
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub struct Replica {
     setup: Setup,
     now: Now,
@@ -320,12 +321,8 @@ impl Replica {
             self.apply(index, &entry);
             self.applied += 1;
         }
-        let applied = self.applied;
-        let (ready, waiting) =
-            std::mem::take(&mut self.reads).into_iter().partition(|(at, _)| *at <= applied);
-        self.reads = waiting;
-        let ready: Vec<(u64, u64)> = ready;
-        self.answers.extend(ready.into_iter().map(|(_, ticket)| (ticket, Answer::Read { confirmed: true })));
+        let ready = self.reads.extract_if(.., |(at, _)| *at <= self.applied);
+        self.answers.extend(ready.map(|(_, ticket)| (ticket, Answer::Read { confirmed: true })));
         self.compact();
     }
 

@@ -14,7 +14,6 @@ use std::time::{Duration, Instant};
 use nix::fcntl::{FcntlArg, OFlag, fcntl};
 use nix::poll::{PollFd, PollFlags, PollTimeout, poll};
 
-use cluster::sandbox::Jail;
 use cluster::{Cluster, ClusterError, EXIT_LOG_LINES, ExitStatus, Launch, NodeSpec, UNBUFFERED};
 use config::units::show_duration;
 use histories::history::checker::Checker;
@@ -62,11 +61,7 @@ impl Process {
             },
             log_path: log.unwrap_or(Path::new("/dev/null")).to_owned(),
             log_limit_bytes: LOG_LIMIT_BYTES,
-            ports: Vec::new(),
-            links: Vec::new(),
-            jail: Jail::default(),
-            console: None,
-            tracer: None,
+            ..NodeSpec::default()
         };
         if spec.argv.is_empty() {
             return Err(unstarted("its command is empty"));

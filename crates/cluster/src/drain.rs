@@ -3,10 +3,10 @@
 use std::io::{PipeReader, PipeWriter, Read as _};
 use std::os::fd::AsFd as _;
 use std::sync::Arc;
+use std::sync::mpsc::{self, Receiver, RecvTimeoutError};
 use std::time::Duration;
 
 use nix::poll::{PollFd, PollFlags, PollTimeout, poll};
-use parking_lot::{Condvar, Mutex};
 
 use super::console::Console;
 use crate::log::{Lines, Log, Mark};
@@ -14,15 +14,10 @@ use crate::log::{Lines, Log, Mark};
 /// Drains the output of one life of a node. Dropping it stops the draining immediately.
 #[derive(Debug)]
 pub(crate) struct Drain {
-    done: Arc<DrainedFlag>,
+    /// Disconnected when the thread has ended.
+    done: Receiver<()>,
     /// Closing it stops the thread even if a process still holds the node's end of a pipe.
     _stop: PipeWriter,
-}
-
-#[derive(Debug, Default)]
-struct DrainedFlag {
-    flag: Mutex<bool>,
-    changed: Condvar,
 }
 
 impl Drain {
@@ -36,24 +31,20 @@ impl Drain {
         heard: Option<(Arc<dyn Console>, u64)>,
     ) -> std::io::Result<Self> {
         let (stopped, stop) = std::io::pipe()?;
-        let done = Arc::new(DrainedFlag::default());
-        let thread_done = Arc::clone(&done);
+        let (draining, done) = mpsc::channel();
         std::thread::Builder::new().name(format!("log {node}")).spawn(move || {
             drain(&log, out, err, &stopped, heard.as_ref());
             if let Some((console, life)) = &heard {
                 console.closed(*life);
             }
-            *thread_done.flag.lock() = true;
-            thread_done.changed.notify_all();
+            drop(draining);
         })?;
         Ok(Self { done, _stop: stop })
     }
 
     /// Waits up to `limit` until all output is in the log. Returns whether it is.
     pub(crate) fn wait(&self, limit: Duration) -> bool {
-        let mut flag = self.done.flag.lock();
-        self.done.changed.wait_while_for(&mut flag, |is_done| !*is_done, limit);
-        *flag
+        self.done.recv_timeout(limit) == Err(RecvTimeoutError::Disconnected)
     }
 }
 
@@ -125,12 +116,10 @@ mod tests {
 
         let (out, out_writer) = std::io::pipe().unwrap();
         let (err, _err_writer) = std::io::pipe().unwrap();
-        let drain = Drain::start("A", log, out, err, None).unwrap();
-        let done = Arc::clone(&drain.done);
+        let mut drain = Drain::start("A", log, out, err, None).unwrap();
+        let done = std::mem::replace(&mut drain.done, mpsc::channel().1);
         drop(drain);
-        let mut flag = done.flag.lock();
-        let waited = done.changed.wait_while_for(&mut flag, |flag| !*flag, Duration::from_secs(20));
-        assert!(*flag && !waited.timed_out());
+        assert_eq!(done.recv_timeout(Duration::from_secs(20)), Err(RecvTimeoutError::Disconnected));
         drop(out_writer);
     }
 }

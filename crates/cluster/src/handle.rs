@@ -27,8 +27,6 @@ use crate::remote::{OnHosts, Session};
 
 /// How long to wait for a process to end after SIGKILL.
 const KILL_LIMIT: Duration = Duration::from_secs(2);
-/// How often the process table is read while waiting for a state.
-const STATE_POLL: Duration = Duration::from_millis(1);
 
 /// The processes of a run. Can be used from any thread; dropping it kills them all.
 #[derive(Debug)]
@@ -275,20 +273,6 @@ impl Cluster {
         nodes.iter().filter(is_busy).cloned().collect()
     }
 
-    /// Waits until the node is in `state` or the deadline has passed; returns whether it is. Confirms the
-    /// effect of a signal, which is delayed.
-    pub fn wait_state(&self, node: &str, state: NodeState, deadline: Instant) -> bool {
-        loop {
-            if self.state(node) == Some(state) {
-                return true;
-            }
-            if Instant::now() >= deadline {
-                return false;
-            }
-            std::thread::sleep(STATE_POLL);
-        }
-    }
-
     /// The node's living processes according to the process table. Empty if it is not running.
     pub fn processes(&self, node: &str) -> Vec<super::Process> {
         let table = ProcessTable::default();
@@ -445,10 +429,7 @@ fn prepare(
 
 /// Completes the log of a node that ran until the end of the run.
 fn finish(node: &NodeProcess) {
-    let drain = node.lock().drain.take();
-    if let Some(drain) = drain {
-        drain.wait(Duration::from_millis(300));
-    }
+    node.await_output(Duration::from_millis(300));
     let ran = node.update(|life| {
         let ran = !matches!(life.stage, Stage::Never | Stage::Ended(_));
         if ran {

@@ -81,7 +81,7 @@ pub struct Launch {
 }
 
 /// How a node is started.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Default)]
 pub struct NodeSpec {
     /// Unique id.
     pub id: String,

@@ -102,14 +102,16 @@ impl NodeProcess {
     /// Waits until `done` returns true or the deadline has passed.
     pub(crate) fn wait_until(&self, deadline: Instant, done: impl Fn(&Life) -> bool) -> MutexGuard<'_, Life> {
         let mut life = self.lock();
-        while !done(&life) {
-            let left = deadline.saturating_duration_since(Instant::now());
-            if left.is_zero() {
-                break;
-            }
-            self.changed.wait_for(&mut life, left);
-        }
+        self.changed.wait_while_until(&mut life, |life| !done(life), deadline);
         life
+    }
+
+    /// Waits at most for `limit` until all output is in the log, and then stops reading it.
+    pub(crate) fn await_output(&self, limit: Duration) {
+        let drain = self.lock().drain.take();
+        if let Some(drain) = drain {
+            drain.wait(limit);
+        }
     }
 }
 
@@ -145,10 +147,7 @@ pub(crate) fn report_exit(
     release: impl FnOnce(),
 ) {
     let Some(node) = shared.nodes.get(id) else { return };
-    let drain = node.lock().drain.take();
-    if let Some(drain) = drain {
-        drain.wait(DRAIN_LIMIT);
-    }
+    node.await_output(DRAIN_LIMIT);
     let rest = match left_behind {
         0 => String::new(),
         1 => "; a process it left behind was killed".to_owned(),

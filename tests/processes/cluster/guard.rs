@@ -94,7 +94,7 @@ fn a_guarded_node_can_be_killed_and_restarted_during_a_bind() {
         eventually("up", || fixture.cluster.log_stats("A").lines == round);
         if round % 2 == 0 {
             fixture.cluster.signal("A", Signal::SIGSTOP).unwrap();
-            assert!(fixture.cluster.wait_state("A", NodeState::Stopped, soon()));
+            eventually("stopped", || fixture.cluster.state("A") == Some(NodeState::Stopped));
         }
         fixture.cluster.kill("A").unwrap();
         let status = fixture.cluster.wait_exit("A", soon()).unwrap();

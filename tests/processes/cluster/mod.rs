@@ -343,13 +343,13 @@ fn a_pause_is_confirmed_and_a_paused_node_can_be_killed() {
     fixture.wait_processes(3);
     for _ in 0..5 {
         fixture.cluster.signal("A", Signal::SIGSTOP).unwrap();
-        assert!(fixture.cluster.wait_state("A", NodeState::Stopped, soon()));
+        eventually("stopped", || fixture.cluster.state("A") == Some(NodeState::Stopped));
         assert!(fixture.cluster.processes("A").iter().all(|process| process.state == 'T'));
         fixture.cluster.signal("A", Signal::SIGCONT).unwrap();
-        assert!(fixture.cluster.wait_state("A", NodeState::Running, soon()));
+        eventually("running", || fixture.cluster.state("A") == Some(NodeState::Running));
     }
     fixture.cluster.signal("A", Signal::SIGSTOP).unwrap();
-    assert!(fixture.cluster.wait_state("A", NodeState::Stopped, soon()));
+    eventually("stopped", || fixture.cluster.state("A") == Some(NodeState::Stopped));
     let pids = fixture.cluster.pids("A");
     fixture.cluster.kill("A").unwrap();
     assert_eq!(fixture.cluster.wait_exit("A", soon()).unwrap().signal, Some(9));
@@ -371,7 +371,7 @@ fn a_process_that_stops_itself_with_its_child_is_continued_again() {
     fixture.cluster.start("A").unwrap();
     fixture.wait_line("up");
     fixture.cluster.signal("A", Signal::SIGSTOP).unwrap();
-    assert!(fixture.cluster.wait_state("A", NodeState::Stopped, soon()));
+    eventually("stopped", || fixture.cluster.state("A") == Some(NodeState::Stopped));
     fixture.cluster.signal("A", Signal::SIGCONT).unwrap();
     fixture.wait_line("continued");
 }
@@ -400,7 +400,7 @@ fn a_daemon_is_paused_and_killed_with_its_node() {
         let daemon = pids.into_iter().find(|pid| *pid != leader).unwrap();
         let evidence = fixture.cluster.signal("A", Signal::SIGSTOP).unwrap();
         assert_eq!(evidence.strays, [daemon]);
-        assert!(fixture.cluster.wait_state("A", NodeState::Stopped, soon()));
+        eventually("stopped", || fixture.cluster.state("A") == Some(NodeState::Stopped));
         fixture.cluster.kill("A").unwrap();
         fixture.cluster.wait_exit("A", soon()).unwrap();
         assert!(!exists(daemon) && !exists(leader));

@@ -117,10 +117,7 @@ fn warden_lost(shared: &Warded) {
     };
     let survivors = shared.sweep(Instant::now() + LOSS_LIMIT);
     for node in shared.state.nodes.values() {
-        let drain = node.lock().drain.take();
-        if let Some(drain) = drain {
-            drain.wait(DRAIN_LIMIT);
-        }
+        node.await_output(DRAIN_LIMIT);
         let was_up = node.update(|life| match life.stage {
             Stage::Running | Stage::Starting | Stage::Ending(_) => {
                 life.stage = Stage::Ended(ExitStatus::default());

@@ -31,7 +31,7 @@ const REMOVAL_PAUSE: Duration = Duration::from_millis(5);
 const UNLIMITED: u64 = 1 << 62;
 
 /// Name of the control group of a node. Each warden serves a single run.
-pub(super) fn name(warden: u32, node: &str) -> String {
+pub(crate) fn name(warden: u32, node: &str) -> String {
     format!("harness-{warden}-{node}")
 }
 

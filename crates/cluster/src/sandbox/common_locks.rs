@@ -8,8 +8,9 @@
 
 use std::fs::File;
 use std::io;
-use std::os::fd::{AsRawFd as _, FromRawFd as _, OwnedFd};
+use std::os::fd::AsRawFd as _;
 
+use super::descriptors::opened;
 use super::files::DEVICES;
 
 const NAMESPACES: [&str; 3] = ["user", "cgroup", "time"];
@@ -24,11 +25,7 @@ pub(super) fn take() -> Vec<File> {
 
 fn anonymous() -> io::Result<File> {
     // SAFETY: eventfd(2) takes two integers.
-    match unsafe { libc::eventfd(0, libc::EFD_CLOEXEC) } {
-        -1 => Err(io::Error::last_os_error()),
-        // SAFETY: the kernel has just created this descriptor for this process.
-        descriptor => Ok(unsafe { OwnedFd::from_raw_fd(descriptor) }.into()),
-    }
+    unsafe { opened(libc::eventfd(0, libc::EFD_CLOEXEC).into()) }.map(File::from)
 }
 
 /// Locks a whole file with both fcntl(2) and flock(2), which are independent.

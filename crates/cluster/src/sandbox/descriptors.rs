@@ -36,6 +36,17 @@ pub(super) fn close_others_at_exec() {
     close(3..=RawFd::MAX, When::AtExec);
 }
 
+/// Takes over the descriptor that a system call has returned, or gives the call's error.
+///
+/// # Safety
+/// `returned` must come straight from a call that creates a descriptor.
+#[cfg(target_os = "linux")]
+pub(crate) unsafe fn opened(returned: libc::c_long) -> std::io::Result<std::os::fd::OwnedFd> {
+    let descriptor = nix::errno::Errno::result(returned)? as RawFd;
+    // SAFETY: the kernel has just created this descriptor for this process.
+    Ok(unsafe { std::os::fd::FromRawFd::from_raw_fd(descriptor) })
+}
+
 fn close(range: RangeInclusive<RawFd>, when: When) {
     #[cfg(target_os = "linux")]
     {

@@ -72,6 +72,8 @@ use std::path::{Path, PathBuf};
 
 #[cfg(target_os = "linux")]
 pub use cgroup::Group;
+#[cfg(target_os = "linux")]
+pub(crate) use cgroup::name as group_name;
 pub use confine::Program;
 #[cfg(target_os = "linux")]
 pub use enter::enter;
@@ -145,12 +147,6 @@ pub fn writable(near: &[PathBuf]) -> (Vec<PathBuf>, Vec<PathBuf>) {
         let _ = near;
         Default::default()
     }
-}
-
-/// Name of a node's control group. The warden's pid identifies the run.
-#[cfg(target_os = "linux")]
-pub(crate) fn group_name(warden: u32, node: &str) -> String {
-    cgroup::name(warden, node)
 }
 
 /// What the kernel has refused a node of the given warden's run; zero if it has no control group.

@@ -3,11 +3,13 @@
 use std::ffi::CString;
 use std::fs;
 use std::io;
-use std::os::fd::{AsRawFd as _, FromRawFd as _, OwnedFd, RawFd};
+use std::os::fd::{AsRawFd as _, OwnedFd};
 use std::os::unix::ffi::OsStrExt as _;
 use std::path::Path;
 
 use nix::mount::{MsFlags, mount};
+
+use super::descriptors::opened;
 
 // From linux/mount.h; missing in the libc crate.
 const OPEN_TREE_CLONE: libc::c_int = 1;
@@ -45,12 +47,7 @@ pub(super) fn clone_tree(path: &Path) -> io::Result<OwnedFd> {
     let path = c_path(path)?;
     let flags = OPEN_TREE_CLONE | libc::O_CLOEXEC | libc::AT_RECURSIVE | libc::AT_SYMLINK_NOFOLLOW;
     // SAFETY: the path outlives the call.
-    let fd = unsafe { libc::syscall(libc::SYS_open_tree, libc::AT_FDCWD, path.as_ptr(), flags) };
-    if fd < 0 {
-        return Err(io::Error::last_os_error());
-    }
-    // SAFETY: the kernel has just created this descriptor for this process.
-    Ok(unsafe { OwnedFd::from_raw_fd(fd as RawFd) })
+    unsafe { opened(libc::syscall(libc::SYS_open_tree, libc::AT_FDCWD, path.as_ptr(), flags)) }
 }
 
 pub(super) fn attach(tree: &OwnedFd, place: &Path) -> io::Result<()> {

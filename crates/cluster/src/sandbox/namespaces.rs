@@ -53,7 +53,7 @@ pub(super) fn enter(jail: &Jail, limits: GroupTrees) -> io::Result<()> {
     }
     let (mapped, mut map) = io::pipe()?;
     let (status, tell) = io::pipe()?;
-    ignore_signals();
+    each_signal(SigHandler::SigIgn);
     match fork_into_namespaces(jail)? {
         None => {
             drop((map, status));
@@ -163,7 +163,7 @@ fn run_init(
     match unsafe { fork() }? {
         ForkResult::Child => {
             drop(tell);
-            restore_signals();
+            each_signal(SigHandler::SigDfl);
             if jail.guest.is_some() {
                 return drop_rights().and_then(|()| guest::pretend());
             }
@@ -263,12 +263,4 @@ fn each_signal(handler: SigHandler) {
             let _ = unsafe { signal(which, handler) };
         }
     }
-}
-
-fn ignore_signals() {
-    each_signal(SigHandler::SigIgn);
-}
-
-fn restore_signals() {
-    each_signal(SigHandler::SigDfl);
 }

@@ -3,11 +3,12 @@
 use std::ffi::{CStr, OsStr};
 use std::fs;
 use std::io;
-use std::os::fd::{AsRawFd as _, FromRawFd as _, OwnedFd, RawFd};
+use std::os::fd::{AsRawFd as _, OwnedFd};
 use std::os::unix::ffi::OsStrExt as _;
 use std::os::unix::fs::{MetadataExt as _, PermissionsExt as _, chown};
 use std::path::{Path, PathBuf};
 
+use super::descriptors::opened;
 use super::jail::WRITTEN;
 use super::mounts::{c_path, clone_tree};
 use super::{HostConfig, writable};
@@ -74,28 +75,20 @@ pub(super) fn overlay(lower: &Path, place: &Path, folder: &Path, number: usize) 
 /// Creates an unattached mount. Options without a value are flags.
 pub(super) fn new_mount(kind: &CStr, options: &[(&str, Option<&Path>)]) -> io::Result<OwnedFd> {
     // SAFETY: the name outlives the call.
-    let context = opened(unsafe { libc::syscall(libc::SYS_fsopen, kind.as_ptr(), 1) })?;
+    let context = unsafe { opened(libc::syscall(libc::SYS_fsopen, kind.as_ptr(), 1)) }?;
     for (key, value) in options {
         let command = if value.is_some() { FSCONFIG_SET_STRING } else { FSCONFIG_SET_FLAG };
         configure(&context, command, key, *value)?;
     }
     configure(&context, FSCONFIG_CMD_CREATE, "", None)?;
     // SAFETY: fsmount(2) takes only integers.
-    opened(unsafe { libc::syscall(libc::SYS_fsmount, context.as_raw_fd(), 1, 0) })
+    unsafe { opened(libc::syscall(libc::SYS_fsmount, context.as_raw_fd(), 1, 0)) }
 }
 
 /// Whether this process is root and in no user namespace, so that it may mount everything.
 pub(super) fn may_mount_as_root() -> bool {
     let map = fs::read_to_string("/proc/self/uid_map").unwrap_or_default();
     nix::unistd::geteuid().is_root() && map.split_whitespace().eq(["0", "0", "4294967295"])
-}
-
-fn opened(descriptor: libc::c_long) -> io::Result<OwnedFd> {
-    if descriptor < 0 {
-        return Err(io::Error::last_os_error());
-    }
-    // SAFETY: the kernel has just created this descriptor for this process.
-    Ok(unsafe { OwnedFd::from_raw_fd(descriptor as RawFd) })
 }
 
 fn configure(context: &OwnedFd, command: libc::c_int, key: &str, value: Option<&Path>) -> io::Result<()> {

@@ -29,6 +29,7 @@ mod imp {
     use socket2::SockAddr;
 
     use super::BypassAttempt;
+    use crate::sandbox::descriptors::opened;
 
     /// `AUDIT_ARCH_*` of the native system call ABI (linux/audit.h).
     #[cfg(target_arch = "x86_64")]
@@ -152,12 +153,7 @@ mod imp {
         let attempt = |flags: libc::c_ulong| {
             let mode = libc::SECCOMP_SET_MODE_FILTER;
             // SAFETY: `program` points to instructions that live until the call returns.
-            let fd = unsafe { libc::syscall(libc::SYS_seccomp, mode, flags, &raw const program) };
-            if fd < 0 {
-                return Err(io::Error::last_os_error());
-            }
-            // SAFETY: the kernel has just created this descriptor for this process.
-            Ok(unsafe { OwnedFd::from_raw_fd(fd as RawFd) })
+            unsafe { opened(libc::syscall(libc::SYS_seccomp, mode, flags, &raw const program)) }
         };
         let mut done = attempt(finest);
         if matches!(&done, Err(error) if error.raw_os_error() == Some(libc::EACCES)) {
@@ -412,23 +408,13 @@ mod imp {
 
     fn pidfd(pid: u32) -> io::Result<OwnedFd> {
         // SAFETY: pidfd_open takes two integers.
-        let fd = unsafe { libc::syscall(libc::SYS_pidfd_open, pid, 0) };
-        if fd < 0 {
-            return Err(io::Error::last_os_error());
-        }
-        // SAFETY: the kernel has just created this descriptor for this process.
-        Ok(unsafe { OwnedFd::from_raw_fd(fd as RawFd) })
+        unsafe { opened(libc::syscall(libc::SYS_pidfd_open, pid, 0)) }
     }
 
     /// Duplicates another process's descriptor.
     fn borrow_fd(owner: &OwnedFd, fd: RawFd) -> io::Result<OwnedFd> {
         // SAFETY: pidfd_getfd takes three integers.
-        let fd = unsafe { libc::syscall(libc::SYS_pidfd_getfd, owner.as_raw_fd(), fd, 0) };
-        if fd < 0 {
-            return Err(io::Error::last_os_error());
-        }
-        // SAFETY: as above.
-        Ok(unsafe { OwnedFd::from_raw_fd(fd as RawFd) })
+        unsafe { opened(libc::syscall(libc::SYS_pidfd_getfd, owner.as_raw_fd(), fd, 0)) }
     }
 }
 

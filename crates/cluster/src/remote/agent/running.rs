@@ -137,17 +137,13 @@ impl Running {
         }
         let spec = NodeSpec {
             id: name.to_owned(),
-            argv: Vec::new(),
-            env: BTreeMap::new(),
             cwd: self.folder.join(NODE),
             // The output goes to the harness.
             log_path: self.folder.join(format!("{name}.log")),
             log_limit_bytes: 0,
-            ports: Vec::new(),
-            links: Vec::new(),
             jail: jail.clone(),
-            console: None,
             tracer: self.tracer.get().filter(|(own, _)| own == name).map(|(_, tracer)| tracer.clone()),
+            ..NodeSpec::default()
         };
         let (tell, events) = mpsc::channel();
         let launch = Launch { run_id: "agent".to_owned(), epoch: Instant::now(), program: None };

@@ -7,6 +7,7 @@ use parking_lot::Mutex;
 use super::sockets::Listening;
 
 /// A port at which a node listens, or will.
+#[derive(Default)]
 pub(super) struct Port {
     pub number: u16,
     /// Index among the node's ports: port numbers differ between runs, this does not.
@@ -29,14 +30,7 @@ pub(super) struct PortState {
 
 impl Port {
     pub fn new(place: usize, number: u16) -> Self {
-        Self {
-            number,
-            place,
-            state: Mutex::default(),
-            looked_at: Mutex::default(),
-            is_open: AtomicBool::new(false),
-            datagrams: Mutex::default(),
-        }
+        Self { number, place, ..Self::default() }
     }
 
     /// How the port was last seen to receive datagrams.

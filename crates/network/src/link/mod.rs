@@ -25,6 +25,7 @@ use self::transfers::{Transfer, Transfers};
 const CATCH_UP: Duration = Duration::from_millis(20);
 
 /// A direction of byte flow between two nodes.
+#[derive(Default)]
 pub(super) struct DirectedLink {
     pub from: usize,
     pub to: usize,
@@ -51,17 +52,7 @@ pub(super) struct PolicyState {
 
 impl DirectedLink {
     pub fn new(from: usize, to: usize) -> Self {
-        Self {
-            from,
-            to,
-            counters: Counters::default(),
-            transfers: Transfers::default(),
-            tap: Tap::default(),
-            generation: AtomicU64::new(0),
-            state: Mutex::new(PolicyState::default()),
-            queued: AtomicUsize::new(0),
-            free_at: Mutex::new(None),
-        }
+        Self { from, to, ..Self::default() }
     }
 
     pub fn generation(&self) -> u64 {

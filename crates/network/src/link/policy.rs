@@ -92,6 +92,7 @@ impl LinkPolicy {
     /// reset resets, and datagram faults occur independently.
     pub fn compose(impairments: &[Impairment]) -> Self {
         let mut policy = Self::default();
+        let faults = &mut policy.datagram_faults;
         for impairment in impairments {
             match *impairment {
                 Impairment::Cut => policy.cut = true,
@@ -103,19 +104,13 @@ impl LinkPolicy {
                 Impairment::Throttle { rate } => {
                     policy.rate = Some(policy.rate.map_or(rate, |lowest| lowest.min(rate)));
                 }
-                Impairment::Drop { share } => {
-                    policy.datagram_faults.drop = either(policy.datagram_faults.drop, share)
-                }
-                Impairment::Duplicate { share } => {
-                    policy.datagram_faults.duplicate = either(policy.datagram_faults.duplicate, share);
-                }
+                Impairment::Drop { share } => faults.drop = either(faults.drop, share),
+                Impairment::Duplicate { share } => faults.duplicate = either(faults.duplicate, share),
                 Impairment::Reorder { share, within } => {
-                    policy.datagram_faults.reorder = either(policy.datagram_faults.reorder, share);
-                    policy.datagram_faults.reorder_within = policy.datagram_faults.reorder_within.max(within);
+                    faults.reorder = either(faults.reorder, share);
+                    faults.reorder_within = faults.reorder_within.max(within);
                 }
-                Impairment::Corrupt { share } => {
-                    policy.datagram_faults.corrupt = either(policy.datagram_faults.corrupt, share)
-                }
+                Impairment::Corrupt { share } => faults.corrupt = either(faults.corrupt, share),
             }
         }
         policy

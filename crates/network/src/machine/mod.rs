@@ -22,7 +22,7 @@ use std::net::{Ipv4Addr, SocketAddr};
 
 pub use namespace::Namespace;
 #[cfg(target_os = "linux")]
-pub use namespace::{enter_entirely, enter_user_namespace, give_up_rights};
+pub use namespace::{enter_entirely, enter_user_namespace, give_up_rights, leave, prepare};
 #[cfg(target_os = "linux")]
 pub use netlink::{hasten_routes, loopback_up};
 
@@ -80,20 +80,6 @@ fn one(address: Ipv4Addr, all: &[Ipv4Addr]) -> io::Result<Machine> {
 #[cfg(not(target_os = "linux"))]
 fn one(_address: Ipv4Addr, _all: &[Ipv4Addr]) -> io::Result<Machine> {
     Err(io::Error::new(io::ErrorKind::Unsupported, "only Linux has network namespaces"))
-}
-
-/// Moves this process to a new network with only a loopback device. An unprivileged process also enters a new user
-/// namespace (user_namespaces(7)), in which it keeps its user id. Must be called before a second thread is started.
-#[cfg(target_os = "linux")]
-pub fn leave() -> io::Result<()> {
-    namespace::leave()
-}
-
-/// Makes sure that this process may create networks. An unprivileged one calls [`leave`], because it may only return
-/// to a network that belongs to its own user namespace.
-#[cfg(target_os = "linux")]
-pub fn prepare() -> io::Result<()> {
-    namespace::prepare()
 }
 
 /// Not supported.

@@ -106,9 +106,10 @@ impl Drop for ReturnGuard<'_> {
 #[cfg(target_os = "linux")]
 const CAP_SYS_ADMIN: u64 = 1 << 21;
 
-/// See [`super::prepare`].
+/// Makes sure that this process may create networks. An unprivileged one calls [`leave`], because it may only return
+/// to a network that belongs to its own user namespace.
 #[cfg(target_os = "linux")]
-pub(super) fn prepare() -> io::Result<()> {
+pub fn prepare() -> io::Result<()> {
     let status = std::fs::read_to_string("/proc/self/status")?;
     let capabilities = status.lines().find_map(|line| line.strip_prefix("CapEff:"));
     let capabilities = capabilities.and_then(|word| u64::from_str_radix(word.trim(), 16).ok());
@@ -118,9 +119,10 @@ pub(super) fn prepare() -> io::Result<()> {
     leave()
 }
 
-/// See [`super::leave`].
+/// Moves this process to a new network with only a loopback device. An unprivileged process also enters a new user
+/// namespace (user_namespaces(7)), in which it keeps its user id. Must be called before a second thread is started.
 #[cfg(target_os = "linux")]
-pub(super) fn leave() -> io::Result<()> {
+pub fn leave() -> io::Result<()> {
     enter_entirely(|| {
         // Root in a container may lack the capability.
         if !nix::unistd::geteuid().is_root() || unshare(CloneFlags::CLONE_NEWNET).is_err() {

@@ -42,6 +42,18 @@ pub struct Problem {
     pub unrunnable: Option<Box<(String, String)>>,
 }
 
+impl Problem {
+    /// A mistake at `at`, without a suggestion.
+    pub fn at(at: Origin, title: impl Into<String>, label: impl Into<String>) -> Self {
+        Problem { title: title.into(), at: Some(at), label: label.into(), help: None, unrunnable: None }
+    }
+
+    /// A mistake in the document as a whole.
+    pub fn whole(title: impl Into<String>, help: Option<String>) -> Self {
+        Problem { title: title.into(), at: None, label: String::new(), help, unrunnable: None }
+    }
+}
+
 /// In one line, without its position.
 impl fmt::Display for Problem {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
@@ -63,7 +75,7 @@ pub struct Problems {
 impl Problems {
     /// One mistake about the document as a whole, for example that it could not be read.
     pub fn whole(name: &str, title: String, help: Option<String>) -> Self {
-        let problem = Problem { title, at: None, label: String::new(), help, unrunnable: None };
+        let problem = Problem::whole(title, help);
         Problems { source: Source { name: name.to_owned(), text: String::new() }, list: vec![problem] }
     }
 

@@ -22,10 +22,7 @@ pub fn read(path: &Path) -> Result<(Source, Table), Problems> {
 pub fn read_as(path: &Path, what: &str) -> Result<(Source, Table), Problems> {
     let name = path.display().to_string();
     let whole = |title: String, help: Option<String>| Problems::whole(&name, title, help);
-    let bytes = match read_bytes(path) {
-        Ok(bytes) => bytes,
-        Err(error) => return Err(unreadable(path, &name, what, &error)),
-    };
+    let bytes = read_bytes(path).map_err(|error| unreadable(path, &name, what, &error))?;
     if bytes.len() as u64 > MAX_FILE_BYTES {
         let limit = MAX_FILE_BYTES >> 20;
         return Err(whole(
@@ -43,13 +40,10 @@ pub fn parse(name: &str, text: String) -> Result<(Source, Table), Problems> {
     let (table, errors) = DeTable::parse_recoverable(&source.text);
     let list = match too_deep(table.get_ref()) {
         _ if !errors.is_empty() => syntax_problems(&source.text, &errors),
-        Some(range) => vec![Problem {
-            title: format!("tables and lists are nested more than {MAX_DEPTH} deep"),
-            at: Some(Origin::file(range)),
-            label: "expected fewer levels".to_owned(),
-            help: None,
-            unrunnable: None,
-        }],
+        Some(range) => {
+            let title = format!("tables and lists are nested more than {MAX_DEPTH} deep");
+            vec![Problem::at(Origin::file(range), title, "expected fewer levels")]
+        }
         None => Vec::new(),
     };
     let decoded = list.is_empty().then(|| Table::from_toml(table.get_ref(), &Origin::file));
@@ -71,11 +65,8 @@ fn syntax_problems(text: &str, errors: &[toml::de::Error]) -> Vec<Problem> {
     // One mistake causes several syntax errors; only the first on each line is helpful.
     located.dedup_by_key(|(line, ..)| *line);
     let problem = |(line, error, at): (usize, &toml::de::Error, _)| Problem {
-        title: "this is not TOML".to_owned(),
-        at: Some(Origin::file(at)),
-        label: error.message().replace('\n', ", "),
         help: lines.get(line).and_then(|line| lookalike(line)),
-        unrunnable: None,
+        ..Problem::at(Origin::file(at), "this is not TOML", error.message().replace('\n', ", "))
     };
     located.into_iter().map(problem).collect()
 }

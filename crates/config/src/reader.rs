@@ -7,7 +7,7 @@ use std::time::Duration;
 use serde_json::{Value as Json, json};
 
 use super::set::parse_value;
-use super::{Entry, Node, Origin, Problem, Problems, Source, Table, Val, list, nearest, units};
+use super::{Entry, Node, Origin, Problem, Problems, Source, Table, Val, did_you_mean, list, nearest, units};
 
 /// Collects the mistakes of one document.
 #[derive(Debug)]
@@ -40,13 +40,7 @@ impl<'a> Sink<'a> {
         label: impl Into<String>,
         help: Option<String>,
     ) {
-        self.push(Problem {
-            title: title.into(),
-            at: Some(at.clone()),
-            label: label.into(),
-            help,
-            unrunnable: None,
-        });
+        self.push(Problem { help, ..Problem::at(at.clone(), title, label) });
     }
 
     /// The number of mistakes so far.
@@ -241,6 +235,12 @@ impl<'a> Field<'a> {
         self.fail_help(title, label, None);
     }
 
+    /// As [`Field::fail`], for a mistake that leaves no value: returns `None`.
+    pub fn refuse<T>(&self, title: impl std::fmt::Display, label: impl Into<String>) -> Option<T> {
+        self.fail(title, label);
+        None
+    }
+
     /// As [`Field::fail`], with a suggestion.
     pub fn fail_help(&self, title: impl std::fmt::Display, label: impl Into<String>, help: Option<String>) {
         self.sink.fail(&self.node.at, format!("`{}` {title}", self.path), label, help);
@@ -306,8 +306,7 @@ impl<'a> Field<'a> {
             _ => return self.wrong_type(&expected),
         };
         if !range.contains(&number) {
-            self.fail(format!("is {}", self.shown(number)), format!("expected {expected}"));
-            return None;
+            return self.refuse(format!("is {}", self.shown(number)), format!("expected {expected}"));
         }
         Some(number)
     }
@@ -320,24 +319,19 @@ impl<'a> Field<'a> {
 
     pub fn duration(&self, range: RangeInclusive<Duration>) -> Option<Duration> {
         let duration = match &self.node.val {
-            Val::Text(text) => match units::duration(text) {
-                Ok(duration) => duration,
-                Err(label) => {
-                    self.fail(format!("is {text:?}"), label);
-                    return None;
-                }
-            },
+            Val::Text(text) => {
+                units::duration(text).map_err(|label| self.fail(format!("is {text:?}"), label)).ok()?
+            }
             Val::Int(int) => {
-                self.fail("is a number without a unit", format!("expected \"{int}s\" or \"{int}ms\""));
-                return None;
+                return self
+                    .refuse("is a number without a unit", format!("expected \"{int}s\" or \"{int}ms\""));
             }
             _ => return self.wrong_type("a duration such as \"200ms\" or \"3s\""),
         };
         if !range.contains(&duration) {
             let (low, high) = (units::show_duration(*range.start()), units::show_duration(*range.end()));
             let shown = units::show_duration(duration);
-            self.fail(format!("is {shown}"), format!("expected a duration from {low} to {high}"));
-            return None;
+            return self.refuse(format!("is {shown}"), format!("expected a duration from {low} to {high}"));
         }
         Some(duration)
     }
@@ -345,20 +339,10 @@ impl<'a> Field<'a> {
     /// A string that `parse` (of [`units`]) converts; `example` is for the message.
     pub fn unit<T>(&self, parse: fn(&str) -> Result<T, String>, example: &str) -> Option<T> {
         match &self.node.val {
-            Val::Text(text) => match parse(text) {
-                Ok(value) => Some(value),
-                Err(label) => {
-                    self.fail(format!("is {text:?}"), label);
-                    None
-                }
-            },
-            Val::Int(int) => match parse(&int.to_string()) {
-                Err(label) => {
-                    self.fail("is a number without a unit", label);
-                    None
-                }
-                Ok(value) => Some(value),
-            },
+            Val::Text(text) => parse(text).map_err(|label| self.fail(format!("is {text:?}"), label)).ok(),
+            Val::Int(int) => {
+                parse(&int.to_string()).map_err(|label| self.fail("is a number without a unit", label)).ok()
+            }
             _ => self.wrong_type(&format!("a string such as \"{example}\"")),
         }
     }
@@ -370,10 +354,7 @@ impl<'a> Field<'a> {
         };
         let found = words.iter().copied().find(|word| word == text);
         if found.is_none() {
-            let label = match nearest(text, words.iter().copied()) {
-                Some(near) => format!("did you mean `{near}`?"),
-                None => format!("expected {}", list(words, "or")),
-            };
+            let label = did_you_mean(text, words.iter().copied(), &format!("expected {}", list(words, "or")));
             self.fail(format!("is {text:?}"), label);
         }
         found

@@ -20,13 +20,10 @@ pub fn split_assignment<'a>(
     let text = &flag[start..];
     match text.split_once('=') {
         Some((name, value)) if !name.trim().is_empty() => Ok((name.trim(), value, start + name.len() + 1)),
-        _ => Err(Problem {
-            title: format!("`{text}` is not of the form {what}"),
-            at: Some(Origin::flag(flag, start..flag.len())),
-            label: format!("expected {what}"),
-            help: None,
-            unrunnable: None,
-        }),
+        _ => {
+            let at = Origin::flag(flag, start..flag.len());
+            Err(Problem::at(at, format!("`{text}` is not of the form {what}"), format!("expected {what}")))
+        }
     }
 }
 
@@ -40,13 +37,7 @@ pub fn set(root: &mut Table, assignment: &str) -> Result<(), Problem> {
     let (path, value, value_start) = split_assignment(&flag, PREFIX.len(), "path.to.key=value")?;
     let path_at = Origin::flag(&flag, PREFIX.len()..value_start - 1);
     let value_at = Origin::flag(&flag, value_start..flag.len());
-    let wrong = |title: String, label: &str| Problem {
-        title,
-        at: Some(path_at.clone()),
-        label: label.to_owned(),
-        help: None,
-        unrunnable: None,
-    };
+    let wrong = |title: String, label: &str| Problem::at(path_at.clone(), title, label);
     let steps = split_path(path).ok_or_else(|| {
         wrong(format!("`{path}` is not a path of keys"), "expected a path such as load.rate or fault.0.at")
     })?;
@@ -90,8 +81,7 @@ pub fn unset(root: &mut Table, path: &str) -> Result<(), Problem> {
     const PREFIX: &str = "--unset ";
     let wrong = |title: String, label: String| {
         let flag: Arc<str> = format!("{PREFIX}{path}").into();
-        let at = Some(Origin::flag(&flag, PREFIX.len()..flag.len()));
-        Problem { title, at, label, help: None, unrunnable: None }
+        Problem::at(Origin::flag(&flag, PREFIX.len()..flag.len()), title, label)
     };
     let steps = split_path(path).unwrap_or_default();
     let Some((last, parents)) = steps.split_last() else {

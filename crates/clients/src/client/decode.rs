@@ -192,8 +192,7 @@ fn custom_kind(root: &Table, field: &Field<'_>) -> Option<&'static Load> {
     }
     declared.load().filter(|load| !load.ops.is_empty()).or_else(|| {
         let expected = format!("expected 1 to {} tables such as [reserve]", custom::MAX_OPERATIONS);
-        field.fail(format!("is \"{CUSTOM}\", which needs a table for each operation"), expected);
-        None
+        field.refuse(format!("is \"{CUSTOM}\", which needs a table for each operation"), expected)
     })
 }
 
@@ -236,8 +235,7 @@ fn decode(top: &Section<'_>, path: &Path, name: &str, kind: Option<&'static Load
     // Other keys cannot be checked without the transport.
     let transport = transport?;
     if let Some(field) = top.field("transport").filter(|_| is_custom && transport == Transport::Stdio) {
-        field.fail("has no answers, which a custom load needs", "expected http, grpc or line");
-        return None;
+        return field.refuse("has no answers, which a custom load needs", "expected http, grpc or line");
     }
     for (key, transports) in FOR_SOME_TRANSPORTS {
         if let Some(field) = top.field(key).filter(|_| !transports.contains(&transport.name())) {

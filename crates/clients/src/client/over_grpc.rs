@@ -67,14 +67,7 @@ impl Client for GrpcClient {
                     Ok(message) => (Status::OK, message.to_string()),
                     Err(failure) => (failure.status, failure.to_json().to_string()),
                 };
-                let (asked, kind) = ((request.key, request.value), self.protocol.value_kind);
-                let answer = operation.answer_format.interpret(
-                    operation.purpose,
-                    kind,
-                    asked,
-                    status,
-                    body.as_bytes(),
-                );
+                let answer = operation.interpret(self.protocol.value_kind, &request, status, body.as_bytes());
                 if let Some(exchange) = exchange {
                     exchange.answered = Some(body);
                 }

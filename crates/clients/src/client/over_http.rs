@@ -50,14 +50,8 @@ impl Client for HttpClient {
                     exchange.location.clone_from(&location);
                     exchange.answered = Some(String::from_utf8_lossy(body).into_owned());
                 }
-                let (asked, kind) = ((request.key, request.value), self.protocol.value_kind);
-                let mut answer = operation.answer_format.interpret(
-                    operation.purpose,
-                    kind,
-                    asked,
-                    Status::Http(status),
-                    body,
-                );
+                let mut answer =
+                    operation.interpret(self.protocol.value_kind, &request, Status::Http(status), body);
                 if answer.outcome == Outcome::Fail {
                     answer.hints.extend(location);
                 }

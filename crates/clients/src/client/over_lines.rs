@@ -96,8 +96,7 @@ impl LineClient {
             let answer = body.lines().filter(|line| protocol.delivered(line).is_none());
             body = answer.collect::<Vec<_>>().join("\n");
         }
-        let (asked, kind) = ((request.key, request.value), protocol.value_kind);
-        let judged = operation.answer_format.interpret(purpose, kind, asked, LINE_STATUS, body.as_bytes());
+        let judged = operation.interpret(protocol.value_kind, request, LINE_STATUS, body.as_bytes());
         // The status is not part of the protocol, so errors must not mention it.
         let error = judged.error.map(|error| match error.strip_prefix("status 200") {
             Some("") => "an empty line".to_owned(),

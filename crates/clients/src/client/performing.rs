@@ -1,6 +1,7 @@
 //! What the clients of all transports do alike with an operation of a protocol file.
 
-use super::answer::{self, Answer, Purpose};
+use super::answer::status::Status;
+use super::answer::{self, Answer, Purpose, ValueKind};
 use super::http::RequestError;
 use super::protocol::{Operation, Protocol};
 use super::request::Request;
@@ -33,6 +34,17 @@ impl Operation {
             _ if !self.answer_format.entries.is_empty() => MAX_SNAPSHOT_BYTES,
             _ => MAX_ANSWER_BYTES,
         }
+    }
+
+    /// What a node's answer to `request` means.
+    pub(super) fn interpret(
+        &self,
+        kind: ValueKind,
+        request: &Request<'_>,
+        status: Status,
+        body: &[u8],
+    ) -> Answer {
+        self.answer_format.interpret(self.purpose, kind, (request.key, request.value), status, body)
     }
 
     /// The outcome of a request with the value `value`.

@@ -171,10 +171,7 @@ pub(super) fn suggest(word: &str, known: &[&str]) -> String {
 fn word(out: &mut Vec<u8>, word: &str, encoding: Encoding) {
     match encoding {
         Encoding::Json => string_json(out, word),
-        Encoding::Url => percent(out, word.as_bytes()),
-        Encoding::Raw => out.extend_from_slice(word.as_bytes()),
-        Encoding::Base64 => out.extend_from_slice(BASE64_STANDARD.encode(word).as_bytes()),
-        Encoding::Length => out.extend_from_slice(word.len().to_string().as_bytes()),
+        _ => encode(out, word.as_bytes(), encoding),
     }
 }
 
@@ -184,27 +181,24 @@ fn value(out: &mut Vec<u8>, value: &Value, encoding: Encoding) {
         Value::Text(text) if encoding != Encoding::Json => out.extend_from_slice(text.as_bytes()),
         other => value_json(out, other),
     }
-    match encoding {
-        Encoding::Json | Encoding::Raw => {}
-        Encoding::Url => {
-            let text = out.split_off(start);
-            percent(out, &text);
-        }
-        Encoding::Base64 => {
-            let text = out.split_off(start);
-            out.extend_from_slice(BASE64_STANDARD.encode(text).as_bytes());
-        }
-        Encoding::Length => {
-            let length = out.split_off(start).len();
-            out.extend_from_slice(length.to_string().as_bytes());
-        }
+    if !matches!(encoding, Encoding::Json | Encoding::Raw) {
+        let text = out.split_off(start);
+        encode(out, &text, encoding);
     }
 }
 
-/// Encodes all but RFC 3986's unreserved characters.
-fn percent(out: &mut Vec<u8>, text: &[u8]) {
+/// Appends `text`, which is JSON already if that is the encoding.
+fn encode(out: &mut Vec<u8>, text: &[u8], encoding: Encoding) {
+    /// All but RFC 3986's unreserved characters.
     const ESCAPED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'.').remove(b'_').remove(b'~');
-    percent_encode(text, ESCAPED).for_each(|part| out.extend_from_slice(part.as_bytes()));
+    match encoding {
+        Encoding::Json | Encoding::Raw => out.extend_from_slice(text),
+        Encoding::Url => {
+            percent_encode(text, ESCAPED).for_each(|part| out.extend_from_slice(part.as_bytes()))
+        }
+        Encoding::Base64 => out.extend_from_slice(BASE64_STANDARD.encode(text).as_bytes()),
+        Encoding::Length => out.extend_from_slice(text.len().to_string().as_bytes()),
+    }
 }
 
 #[cfg(test)]

@@ -60,22 +60,25 @@ impl Prober {
         self.client.ready().await
     }
 
+    /// The record of a question about the node as a whole.
+    fn of_node<'a>(&self, targets: &'a Targets, f: &'a str) -> RecordedRequest<'a> {
+        let node = &targets.list[self.place].id;
+        RecordedRequest { process: self.process, f, key: None, value: &Value::Nil, node }
+    }
+
     /// Requests the node's role and term. Recorded as one `status` operation and in [`Leaders`](super::Leaders). Ignores
     /// the limit of operations in flight, so that a new leader is found while clients wait for the old one.
     pub async fn status(&mut self) -> Answer {
         let targets = Arc::clone(&self.targets);
-        let target = &targets.list[self.place];
-        let f = "status";
-        let asked =
-            RecordedRequest { process: self.process, f, key: None, value: &Value::Nil, node: &target.id };
+        let asked = self.of_node(&targets, "status");
         targets.recorder.invoke(asked);
         let answer = self
             .client
-            .perform(&Request { process: Some(self.process), ..Request::new(f, "", &Value::Nil) })
+            .perform(&Request { process: Some(self.process), ..Request::new(asked.f, "", &Value::Nil) })
             .await;
         targets.recorder.complete(asked, answer.completion());
         targets.leaders.heard(self.place, &answer);
-        targets.live.probed(self.place, f, &answer);
+        targets.live.probed(self.place, asked.f, &answer);
         answer
     }
 
@@ -83,17 +86,14 @@ impl Prober {
     /// support snapshots, reads the node's copy of each of `keys` instead, and fails if one of these reads is not answered.
     pub async fn snapshot(&mut self, keys: &[Arc<str>]) -> Answer {
         let targets = Arc::clone(&self.targets);
-        let target = &targets.list[self.place];
-        let f = "snapshot";
-        let asked =
-            RecordedRequest { process: self.process, f, key: None, value: &Value::Nil, node: &target.id };
+        let asked = self.of_node(&targets, "snapshot");
         // Only the first request waits for a permit before the invocation; later ones wait within the operation.
-        let permit = target.permit().await;
+        let permit = targets.list[self.place].permit().await;
         targets.recorder.invoke(asked);
         let answer = self.read_state(keys, permit).await;
         let answer = self.under_own_names(answer, keys).await;
         targets.recorder.complete(asked, answer.completion());
-        targets.live.probed(self.place, f, &answer);
+        targets.live.probed(self.place, asked.f, &answer);
         answer
     }
 
@@ -101,10 +101,7 @@ impl Prober {
     /// part of their state.
     pub async fn snapshot_of_reads(&mut self, keys: &[Arc<str>]) -> Answer {
         let targets = Arc::clone(&self.targets);
-        let target = &targets.list[self.place];
-        let f = "snapshot";
-        let asked =
-            RecordedRequest { process: self.process, f, key: None, value: &Value::Nil, node: &target.id };
+        let asked = self.of_node(&targets, "snapshot");
         targets.recorder.invoke(asked);
         let answer = self.read_each(keys).await;
         targets.recorder.complete(asked, answer.completion());

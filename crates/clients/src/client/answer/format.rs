@@ -131,6 +131,7 @@ impl AnswerFormat {
             None => self.default_meaning(purpose, status, body),
         };
         let message = || self.message(status, body);
+        let not_understood = |error: String| self.not_understood(purpose, asked, body, error);
         match meaning {
             Meaning::Miss if purpose == Purpose::List => Answer::ok(list_of(&[]), None),
             Meaning::Miss if purpose == Purpose::Map => Answer::ok(map_of([]), None),
@@ -145,16 +146,14 @@ impl AnswerFormat {
                 Answer { unsupported, status: Some(status.as_http()), ..failed }
             }
             Meaning::Info => Answer::broken(Outcome::Info, asked, message()),
-            Meaning::NotUnderstood => {
-                self.not_understood(purpose, asked, body, format!("status {status}, not understood"))
-            }
+            Meaning::NotUnderstood => not_understood(format!("status {status}, not understood")),
             Meaning::Ok if rule.is_none() && status == Status::OK && self.is_value_unset(body) => {
                 let error = "the value is not set, and no rule says whether that is a `miss`";
-                self.not_understood(purpose, asked, body, error.into())
+                not_understood(error.into())
             }
             Meaning::Ok if self.is_custom => match self.as_given(kind, body) {
                 Some(output) => Answer::ok(output, None),
-                None => self.not_understood(purpose, asked, body, "the answer has no value".into()),
+                None => not_understood("the answer has no value".into()),
             },
             Meaning::Ok => match purpose {
                 Purpose::History => match &self.entry {
@@ -162,21 +161,13 @@ impl AnswerFormat {
                         let shown = entry.entries(body.text.unwrap_or_default(), key, kind);
                         if self.newest_first { shown.reversed() } else { shown }
                     }
-                    None => self
-                        .log(purpose, kind, body)
-                        .unwrap_or_else(|reason| self.not_understood(purpose, asked, body, reason)),
+                    None => self.log(purpose, kind, body).unwrap_or_else(not_understood),
                 },
-                Purpose::List => self
-                    .list(kind, key, body)
-                    .unwrap_or_else(|reason| self.not_understood(purpose, asked, body, reason)),
-                Purpose::Map => match self.map(kind, body) {
-                    Ok(map) => Answer::ok(map, None),
-                    Err(reason) => self.not_understood(purpose, asked, body, reason),
-                },
-                Purpose::Transact => match self.steps(kind, asked, body) {
-                    Ok(steps) => Answer::ok(steps, None),
-                    Err(reason) => self.not_understood(purpose, asked, body, reason),
-                },
+                Purpose::List => self.list(kind, key, body).unwrap_or_else(not_understood),
+                Purpose::Map => self.map(kind, body).map_or_else(not_understood, |map| Answer::ok(map, None)),
+                Purpose::Transact => {
+                    self.steps(kind, asked, body).map_or_else(not_understood, |steps| Answer::ok(steps, None))
+                }
                 // The system has no tokens.
                 Purpose::Obtain if self.value.is_empty() => Answer::ok(Value::Nil, None),
                 Purpose::Ready | Purpose::Status | Purpose::Subscribe => Answer::ok(Value::Nil, None),
@@ -192,7 +183,7 @@ impl AnswerFormat {
                             |held| Answer::ok(held.value, held.version),
                         )
                     }
-                    Err(reason) => self.not_understood(purpose, asked, body, reason),
+                    Err(reason) => not_understood(reason),
                 },
                 Purpose::Read | Purpose::Obtain => match body.find(&self.value).next() {
                     Some(found) => Answer::ok(
@@ -202,13 +193,11 @@ impl AnswerFormat {
                             false => self.version(body.json.as_ref(), body.text),
                         },
                     ),
-                    None => self.not_understood(purpose, asked, body, "the answer has no value".into()),
+                    None => not_understood("the answer has no value".into()),
                 },
                 Purpose::Snapshot => match self.held(kind, body) {
                     Ok((held, fields)) => Answer { fields, ..Answer::held(held) },
-                    Err(reason) => {
-                        Answer { unsupported: true, ..self.not_understood(purpose, asked, body, reason) }
-                    }
+                    Err(reason) => Answer { unsupported: true, ..not_understood(reason) },
                 },
             },
         }
@@ -317,11 +306,7 @@ impl AnswerFormat {
     fn held(&self, kind: ValueKind, body: &Body<'_>) -> Result<Snapshot, String> {
         // Unlike a value, the map may be the whole body.
         let json = body.json.as_ref().ok_or("the answer is not JSON")?;
-        let mut found = self.entries.iter().filter_map(|place| match place {
-            Place::Pointer(pointer) => pointer.find(json),
-            Place::Base64(_) | Place::Regex(_) | Place::Same(_) => None,
-        });
-        let entries = found.find(|found| found.is_object() || found.is_array());
+        let entries = self.collections(json).find(|found| found.is_object() || found.is_array());
         let entries = entries.ok_or("the answer has no map of keys")?;
         let mut fields: Vec<(Arc<str>, String)> = Vec::new();
         let mut entry = |key: &str, entry: &Json| -> Result<(Arc<str>, Held), String> {
@@ -346,6 +331,14 @@ impl AnswerFormat {
         };
         let fields = fields::by_key(fields).map(|fields| format!("{{\"entries\":{fields}}}"));
         Ok((held?, fields))
+    }
+
+    /// What `json` has at the places of `entries`.
+    fn collections<'j>(&self, json: &'j Json<'j>) -> impl Iterator<Item = &'j Json<'j>> {
+        self.entries.iter().filter_map(|place| match place {
+            Place::Pointer(pointer) => pointer.find(json),
+            Place::Base64(_) | Place::Regex(_) | Place::Same(_) => None,
+        })
     }
 
     /// An `ok` answer whose value is a list. Its items are found as the entries of a log are.
@@ -397,12 +390,7 @@ impl AnswerFormat {
     /// An `ok` history of the entries of a log.
     fn log(&self, purpose: Purpose, kind: ValueKind, body: &Body<'_>) -> Result<Answer, String> {
         let json = body.json.as_ref().ok_or("the answer is not JSON")?;
-        let found = || {
-            self.entries.iter().filter_map(|place| match place {
-                Place::Pointer(pointer) => pointer.find(json),
-                Place::Base64(_) | Place::Regex(_) | Place::Same(_) => None,
-            })
-        };
+        let found = || self.collections(json);
         // `null` is an empty list in Go, unless the answer is a refusal.
         let is_empty = || found().any(Json::is_null) && !body.is_denial();
         let entries = match found().find_map(Json::as_array) {

@@ -75,3 +75,13 @@ pub fn sorted<T: Ord>(items: impl IntoIterator<Item = T>) -> Vec<T> {
     items.dedup();
     items
 }
+
+/// The items as they come, without those that came before. Each is compared with all earlier ones.
+pub fn unique<T: Clone + PartialEq>(items: impl IntoIterator<Item = T>) -> impl Iterator<Item = T> {
+    let mut seen = Vec::new();
+    items.into_iter().filter(move |item| {
+        let is_new = !seen.contains(item);
+        seen.extend(is_new.then(|| item.clone()));
+        is_new
+    })
+}

@@ -145,13 +145,8 @@ pub fn of_object(model: Model) -> Option<&'static PlainCheck> {
 /// do not take effect at one moment), Maelstrom's broadcasts, which need only arrive in the end, banks, and locks that
 /// guard writes. A lock with tokens may have a lease, so it gets the check that claims less. `None` for any other history.
 pub fn without_model(calls: &Calls) -> Option<&'static PlainCheck> {
-    let mut used: Vec<&str> = Vec::new();
-    for call in &calls.calls {
-        let name = calls.name(call);
-        if !used.contains(&name) && name != "snapshot" {
-            used.push(name);
-        }
-    }
+    let names = calls.calls.iter().map(|call| calls.name(call));
+    let used: Vec<&str> = crate::unique(names.filter(|name| *name != "snapshot")).collect();
     let only = |known: &[&str]| used.iter().all(|name| known.contains(name));
     let answers = |f: &'static str| {
         let answered = calls.calls.iter().filter(move |call| calls.name(call) == f);

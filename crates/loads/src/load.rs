@@ -177,11 +177,6 @@ impl Load {
         delivered.or_else(|| history.ops.iter().find(|op| op.is_ok() && shows(op)).map(|op| op.index))
     }
 
-    /// Whether it sends messages, whose length is `load.size`.
-    pub fn sends(&self) -> bool {
-        self.ops.iter().any(|op| op.sends())
-    }
-
     /// Whether it writes unique values, whose length is `load.value-size`.
     pub fn writes_values(&self) -> bool {
         self.has_transactions()

@@ -340,7 +340,7 @@ fn decode_all(root: &Table, path: &Path, overrides: &Overrides, sink: &Sink<'_>)
     }
     let has_size =
         || Some(top.field("load")?.entries("a table")?.iter().any(|(entry, _)| entry.key == "size"));
-    if load.as_ref().is_some_and(|load| !load.kind.sends()) && has_size() == Some(true) {
+    if load.as_ref().is_some_and(|load| !load.kind.has_messages()) && has_size() == Some(true) {
         warnings.push("`load.size` is the length of messages and has no effect here; that of values is `load.value-size`".into());
     }
     let mut matrix = match top.field("matrix") {
@@ -481,13 +481,8 @@ fn section<'a>(
 ) -> Option<Section<'a>> {
     let title = format!("[{name}]");
     let Some(field) = top.field(name) else {
-        top.sink().push(Problem {
-            title: format!("the workload has no {title}"),
-            at: None,
-            label: String::new(),
-            help: Some(format!("add {title} with {example}")),
-            unrunnable: None,
-        });
+        let help = format!("add {title} with {example}");
+        top.sink().push(Problem::whole(format!("the workload has no {title}"), Some(help)));
         return None;
     };
     field.section(&title, keys)
@@ -498,21 +493,16 @@ fn name(top: &Section<'_>, path: &Path, sink: &Sink<'_>) -> Option<String> {
         let name = field.text()?;
         // With a slash it would read like the name of a built-in workload.
         if !super::title::is_title(name) || name.contains('/') {
-            field.fail(format!("is {name:?}"), "expected one line of text without / and without a . first");
-            return None;
+            return field
+                .refuse(format!("is {name:?}"), "expected one line of text without / and without a . first");
         }
         return Some(name.to_owned());
     }
     let stem =
         path.file_stem().and_then(|stem| stem.to_str()).filter(|stem| sections::is_workload_name(stem));
     if stem.is_none() {
-        sink.push(Problem {
-            title: "the workload has no `name`, and the file's cannot name a folder".to_owned(),
-            at: None,
-            label: String::new(),
-            help: Some("add a line such as name = \"outage\"".to_owned()),
-            unrunnable: None,
-        });
+        let title = "the workload has no `name`, and the file's cannot name a folder";
+        sink.push(Problem::whole(title, Some("add a line such as name = \"outage\"".to_owned())));
     }
     stem.map(str::to_owned)
 }

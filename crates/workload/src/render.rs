@@ -172,10 +172,8 @@ pub(super) fn render_program(
     let mut argv = words(&render_with_vars(command, vars)?)?;
     let found = find_command(&argv[0], bases, std::env::var_os("PATH").as_deref());
     let is_built_in = |name: &str| bases.iter().any(|base| program_instead_of(&base.join(name)).is_some());
-    found.and_then(|_| check_script(&argv, bases, is_built_in)).map_err(|error| TemplateError {
-        message: format!("cannot be run: {}", error.message),
-        hint: error.hint.unwrap_or_default(),
-        range: None,
+    found.and_then(|_| check_script(&argv, bases, is_built_in)).map_err(|error| {
+        TemplateError::whole(format!("cannot be run: {}", error.message), error.hint.unwrap_or_default())
     })?;
     absolute_words(&mut argv, bases, |_| false);
     Ok(argv)
@@ -195,20 +193,15 @@ fn words_of_action(text: &str) -> Result<Vec<String>, TemplateError> {
         word.starts_with("./") || find_command(word, &[], std::env::var_os("PATH").as_deref()).is_ok()
     };
     let Some(operator) = crate::operators::first(text, is_program) else { return words(text) };
-    Err(TemplateError {
-        message: format!("has `{operator}`, but no shell runs it"),
-        hint: "write `sh -c '…'` around the command, or quote what is meant as an argument".to_owned(),
-        range: None,
-    })
+    Err(TemplateError::whole(
+        format!("has `{operator}`, but no shell runs it"),
+        "write `sh -c '…'` around the command, or quote what is meant as an argument",
+    ))
 }
 
 /// Splits a command line into words as a shell does; at least one.
 fn words(text: &str) -> Result<Vec<String>, TemplateError> {
-    let bad = |message: &str, hint: &str| TemplateError {
-        message: message.to_owned(),
-        hint: hint.to_owned(),
-        range: None,
-    };
+    let bad = TemplateError::whole;
     if text.contains('\0') {
         return Err(bad("holds a NUL character", "expected text"));
     }
@@ -229,7 +222,6 @@ pub(super) fn render_with(
 ) -> Result<RenderedNode, RenderError> {
     let cluster = layout.spec_of(place).0;
     let fail = |key: &str, error| RenderError { key: key.to_owned(), error };
-    let bad = |message: String, hint: &str| TemplateError { message, hint: hint.to_owned(), range: None };
     let mut values = values(layout, place, facts, now);
     let text = template::render(&cluster.command, &values).map_err(|error| fail("cluster.command", error))?;
     let entrypoint = cluster.container.iter().map(|container| shell_words::join(&container.entrypoint) + " ");
@@ -247,7 +239,7 @@ pub(super) fn render_with(
         let key = format!("cluster.env.{name}");
         let value = render(template).map_err(|error| fail(&key, error))?;
         if value.contains('\0') {
-            return Err(fail(&key, bad("holds a NUL character".into(), "expected text")));
+            return Err(fail(&key, TemplateError::whole("holds a NUL character", "expected text")));
         }
         env.insert(name.clone(), value);
     }

@@ -11,7 +11,7 @@ use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
 use super::bounded;
-use config::{did_you_mean, list};
+use config::{Field, did_you_mean, list};
 
 /// The longest result of a template, in bytes.
 const MAX_RENDERED: usize = 64 << 10;
@@ -46,6 +46,17 @@ pub struct TemplateError {
 }
 
 impl TemplateError {
+    /// A mistake in the template as a whole.
+    pub(crate) fn whole(message: impl Into<String>, hint: impl Into<String>) -> Self {
+        Self { message: message.into(), hint: hint.into(), range: None }
+    }
+
+    /// Reports it as a mistake in `field`, whose value the template is.
+    pub(crate) fn report(&self, field: &Field<'_>) {
+        let at = self.range.clone().map_or_else(|| field.node.at.clone(), |range| field.part(range));
+        field.sink.fail(&at, format!("`{}` {}", field.path, self.message), self.hint.clone(), None);
+    }
+
     /// Whether the limit on memory, stack, time or total size was exceeded.
     pub(super) fn is_of_limit(&self) -> bool {
         self.hint == LESS
@@ -107,7 +118,7 @@ fn within_limits<T: Serialize + DeserializeOwned>(
     }
     // A forked process would wait forever for another thread to finish this.
     LazyLock::force(&ENVIRONMENT);
-    let exceeded = |message| TemplateError { message, hint: LESS.to_owned(), range: None };
+    let exceeded = |message| TemplateError::whole(message, LESS);
     bounded::run(work).map_err(exceeded)?
 }
 
@@ -117,10 +128,11 @@ fn within_limits<T: Serialize + DeserializeOwned>(
 /// The total exceeds [`MAX_TOTAL`].
 pub fn count(rendered: String, total: &mut usize) -> Result<String, TemplateError> {
     *total += rendered.len();
-    (*total <= MAX_TOTAL).then_some(rendered).ok_or_else(|| TemplateError {
-        message: format!("and those before it become longer than {} MiB together", MAX_TOTAL >> 20),
-        hint: LESS.to_owned(),
-        range: None,
+    (*total <= MAX_TOTAL).then_some(rendered).ok_or_else(|| {
+        TemplateError::whole(
+            format!("and those before it become longer than {} MiB together", MAX_TOTAL >> 20),
+            LESS,
+        )
     })
 }
 
@@ -187,18 +199,13 @@ fn render_here(template: &str, values: &BTreeMap<String, Value>) -> Result<Strin
     let parsed = parse(template)?;
     let mut out = Bounded(Vec::new());
     parsed.render_captured_to(Value::from(used), &mut out).map_err(|error| match error.kind() {
-        ErrorKind::WriteFailure => TemplateError {
-            message: format!("becomes longer than {} KiB", MAX_RENDERED >> 10),
-            hint: "expected a shorter text".to_owned(),
-            range: None,
-        },
+        ErrorKind::WriteFailure => TemplateError::whole(
+            format!("becomes longer than {} KiB", MAX_RENDERED >> 10),
+            "expected a shorter text",
+        ),
         _ => explain(&error, template),
     })?;
-    String::from_utf8(out.0).map_err(|_| TemplateError {
-        message: "does not become text".to_owned(),
-        hint: "expected UTF-8".to_owned(),
-        range: None,
-    })
+    String::from_utf8(out.0).map_err(|_| TemplateError::whole("does not become text", "expected UTF-8"))
 }
 
 pub fn unknown_variable(template: &str, name: &str, known: &[&str]) -> TemplateError {

@@ -56,13 +56,9 @@ pub fn override_vars(root: &mut Table, overrides: &Overrides, problems: &mut Vec
                     true => "it has no [vars]".to_owned(),
                     false => format!("its variables are {}", names.join(", ")),
                 };
-                problems.push(Problem {
-                    title: format!("the workload has no variable `{name}`"),
-                    at: Some(Origin::flag(&flag, "--var ".len()..start.saturating_sub(1))),
-                    label: did_you_mean(name, names.iter().map(String::as_str), &fallback),
-                    help: None,
-                    unrunnable: None,
-                });
+                let at = Origin::flag(&flag, "--var ".len()..start.saturating_sub(1));
+                let label = did_you_mean(name, names.iter().map(String::as_str), &fallback);
+                problems.push(Problem::at(at, format!("the workload has no variable `{name}`"), label));
             }
         }
     }
@@ -214,8 +210,7 @@ fn resolve(
 }
 
 fn fail(field: &Field<'_>, error: &template::TemplateError) -> bool {
-    let at = error.range.clone().map_or_else(|| field.node.at.clone(), |range| field.part(range));
-    field.sink.fail(&at, format!("`{}` {}", field.path, error.message), error.hint.clone(), None);
+    error.report(field);
     false
 }
 

@@ -119,8 +119,7 @@ fn files(field: &Field<'_>, workload_dir: &Path) -> Option<Vec<PathBuf>> {
         if !found.first().is_some_and(|file| file.is_file()) {
             let expected =
                 format!("expected a file, or a folder with {}", config::list(&images::compose::NAMES, "or"));
-            item.fail(format!("names no Compose file: {}", path.display()), expected);
-            return None;
+            return item.refuse(format!("names no Compose file: {}", path.display()), expected);
         }
         files.extend(found);
     }

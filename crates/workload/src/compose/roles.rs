@@ -135,13 +135,7 @@ pub(super) fn host_names(project: &Project, name: &str) -> Vec<String> {
     let linked = links.filter_map(|link| link.strip_prefix(name)?.strip_prefix(':'));
     let own =
         [service.hostname.as_deref(), Some(name), service.container_name.as_deref()].into_iter().flatten();
-    let mut names: Vec<String> = Vec::new();
-    for name in own.chain(aliases).chain(linked) {
-        if !names.iter().any(|known| known == name) {
-            names.push(name.to_owned());
-        }
-    }
-    names
+    histories::unique(own.chain(aliases).chain(linked)).map(str::to_owned).collect()
 }
 
 /// The addresses that the Compose file gives to a service.

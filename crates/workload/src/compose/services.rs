@@ -181,12 +181,7 @@ fn ports(project: &Project, name: &str, image: &Image, chosen: Option<u16>) -> R
     found.extend(
         settings.filter(|(name, _)| is_port(name)).filter_map(|(_, value)| value.parse::<u16>().ok()),
     );
-    let mut ports = Vec::new();
-    for port in found.into_iter().filter(|port| *port > 0) {
-        if ports.len() < MOST_PORTS && !ports.contains(&port) {
-            ports.push(port);
-        }
-    }
+    let ports: Vec<u16> = histories::unique(found).filter(|port| *port > 0).take(MOST_PORTS).collect();
     if ports.is_empty() {
         let help =
             format!("give it `expose` if it listens; if it is a client or a job, {}", how_to_skip(name));

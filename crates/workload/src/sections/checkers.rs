@@ -74,8 +74,8 @@ fn checker(
     let by_key = or_default(section.field("by-key"), true, |field| field.truth());
     let (command, role) = match (section.field("command"), section.field("model")) {
         (Some(_), Some(model)) => {
-            model.fail("does not go with `command`", "expected a table of its own for each program");
-            return None;
+            return model
+                .refuse("does not go with `command`", "expected a table of its own for each program");
         }
         (None, Some(model)) => (model, Role::of_model(by_key?)),
         _ => {

@@ -122,16 +122,14 @@ pub(crate) fn client(
     if let (Some(field), false) = (section.field("probe"), protocol.has("status")) {
         let title =
             format!("needs a status request, which the protocol {:?} does not define", protocol.name());
-        field.fail(title, "expected a protocol with a `[status]`");
-        return None;
+        return field.refuse(title, "expected a protocol with a `[status]`");
     }
     if let (Some(field), false) = (section.field("version"), protocol.finds_versions()) {
         let title = format!("has no effect, as the protocol {:?} defines versions itself", protocol.name());
-        field.fail(
+        return field.refuse(
             title,
             "expected a protocol file with `find-versions = true`, or `ts` and `origin` in that file",
         );
-        return None;
     }
     Some((ClientSpec { protocol: name, ..spec }, Some(protocol)))
 }
@@ -159,8 +157,8 @@ fn version(field: &Field<'_>) -> Option<Vec<String>> {
     let names: Vec<String> = field.text()?.split(OF).map(|name| name.trim().to_owned()).collect();
     if names.len() > 2 || names.iter().any(|name| name.is_empty() || name.contains(char::is_whitespace)) {
         let title = format!("is {:?}", names.join(OF));
-        field.fail(title, "expected the name of the timestamp, or both names as in \"clock of node\"");
-        return None;
+        return field
+            .refuse(title, "expected the name of the timestamp, or both names as in \"clock of node\"");
     }
     Some(names)
 }
@@ -177,8 +175,7 @@ fn protocol(field: &Field<'_>, workload_dir: &Path) -> Option<(String, Arc<Proto
     let is_path = Protocol::is_path(name);
     if is_path && !workload_dir.join(name).is_file() {
         let title = format!("names no file: {}", workload_dir.join(name).display());
-        field.fail(title, "expected a protocol file, relative to the workload");
-        return None;
+        return field.refuse(title, "expected a protocol file, relative to the workload");
     }
     let names: Vec<&str> =
         BUILT_IN.iter().map(|(name, _)| *name).chain([maelstrom::NAME, JSON_LINES]).collect();
@@ -186,8 +183,7 @@ fn protocol(field: &Field<'_>, workload_dir: &Path) -> Option<(String, Arc<Proto
         let title = format!("names an unknown protocol: {name:?}");
         let fallback = format!("expected {} or the path of a protocol file", names.join(", "));
         let label = nearest(name, names).map_or(fallback, |near| format!("did you mean `{near}`?"));
-        field.fail(title, label);
-        return None;
+        return field.refuse(title, label);
     }
     match Protocol::load(name, workload_dir) {
         Ok(protocol) => Some((name.to_owned(), protocol)),

@@ -28,7 +28,7 @@ const KEEP_DATA: [&str; 2] = ["always", "on-failure"];
 pub(crate) const KEYS: &[Key] = &[
     key("nodes", "the ids of the nodes", || {
         let mut item = plain_name_schema();
-        item["not"] = json!({ "enum": reserved() });
+        item["not"] = json!({ "enum": target::WORDS });
         json!({ "type": "array", "minItems": 1, "maxItems": MAX_NODES, "uniqueItems": true, "items": item })
     }),
     key("command", "the command that starts a node: a template, split into words as in a shell. With an image it follows \
@@ -84,7 +84,7 @@ pub(crate) const KEYS: &[Key] = &[
     key(
         "after",
         "the groups and nodes that must be ready before these are first started",
-        || json!({ "type": "array", "items": { "type": "string" } }),
+        names_schema,
     ),
     key(
         "ready",
@@ -202,7 +202,7 @@ pub(crate) const KEYS: &[Key] = &[
     key(
         "shared",
         "folders that all nodes can write to, relative to the workload file; other changes are visible only to the node",
-        || json!({ "type": "array", "items": { "type": "string" } }),
+        names_schema,
     ),
     key(
         "forbid-in-log",
@@ -261,17 +261,13 @@ fn patterns(field: &Field<'_>) -> Option<Vec<Regex>> {
     Some(field.items("regular expressions")?.iter().filter_map(pattern).collect())
 }
 
-fn reserved() -> Vec<&'static str> {
-    target::WORDS.to_vec()
-}
-
 /// Reads `nodes`. Separate because faults can be validated even if the rest of `[cluster]` is invalid.
 pub(crate) fn nodes(section: &Section<'_>) -> Option<Vec<String>> {
     let field = section.required("nodes", "nodes = [\"A\", \"B\", \"C\"]")?;
     let items = field.items("node ids")?;
     if items.is_empty() || items.len() > MAX_NODES {
-        field.fail(format!("has {} nodes", items.len()), format!("expected 1 to {MAX_NODES} node ids"));
-        return None;
+        return field
+            .refuse(format!("has {} nodes", items.len()), format!("expected 1 to {MAX_NODES} node ids"));
     }
     let mut nodes: Vec<String> = Vec::new();
     let mut is_valid = true;
@@ -282,7 +278,7 @@ pub(crate) fn nodes(section: &Section<'_>) -> Option<Vec<String>> {
         };
         let problem = if !is_plain_name(id) {
             Some((format!("is {id:?}"), "expected letters, digits, -, _ and ."))
-        } else if reserved().contains(&id) {
+        } else if target::WORDS.contains(&id) {
             Some((format!("is {id:?}, a word that faults use for their targets"), "expected another id"))
         } else if nodes.iter().any(|other| other == id) {
             Some((format!("names node {id:?} a second time"), "each node once"))
@@ -310,14 +306,7 @@ fn quorum_schema() -> serde_json::Value {
 fn quorum(field: &Field<'_>, nodes: u64, vars: Option<&BTreeMap<String, String>>) -> Option<u64> {
     let Val::Text(text) = &field.node.val else { return field.whole(1..=nodes) };
     let values = vars?.iter().map(|(name, value)| (name.clone(), minijinja::Value::from(value.clone())));
-    let rendered = match template::render(text, &values.collect()) {
-        Ok(rendered) => rendered,
-        Err(error) => {
-            let at = error.range.map_or_else(|| field.node.at.clone(), |range| field.part(range));
-            field.sink.fail(&at, format!("`{}` {}", field.path, error.message), error.hint, None);
-            return None;
-        }
-    };
+    let rendered = template::render(text, &values.collect()).map_err(|error| error.report(field)).ok()?;
     let count = rendered.trim().parse().ok().filter(|count| (1..=nodes).contains(count));
     if count.is_none() {
         field.fail(format!("becomes {rendered:?}"), format!("expected a whole number from 1 to {nodes}"));

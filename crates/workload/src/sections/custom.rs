@@ -121,8 +121,7 @@ fn operation<'a>(name: &str, field: &Field<'a>, sources: &mut Vec<Source<'a>>) -
     let input = match table.field("input") {
         None => usual,
         Some(field) if custom::is_too_deep(&json(&field)?) => {
-            field.fail("is nested too deeply", format!("expected at most {MAX_DEPTH} levels"));
-            return None;
+            return field.refuse("is nested too deeply", format!("expected at most {MAX_DEPTH} levels"));
         }
         Some(field) => draw(&field, sources)?,
     };
@@ -131,15 +130,11 @@ fn operation<'a>(name: &str, field: &Field<'a>, sources: &mut Vec<Source<'a>>) -
 
 /// A bare value is not taken for a constant: then `{ betwen = [1, 9] }` would be a valid table.
 fn draw<'a>(field: &Field<'a>, sources: &mut Vec<Source<'a>>) -> Option<Draw> {
-    let wrong = |what: String, label: String| {
-        field.fail(what, label);
-        None
-    };
     match &field.node.val {
         Val::Text(word) if word == "unique" => Some(Draw::Unique),
         Val::Text(word) if word == "key" => Some(Draw::Key),
         Val::Text(word) if word == "none" => Some(Draw::None),
-        Val::Text(word) => wrong(format!("is {word:?}"), did_you_mean(word, WORDS, EXPECTED)),
+        Val::Text(word) => field.refuse(format!("is {word:?}"), did_you_mean(word, WORDS, EXPECTED)),
         Val::List(items) if !items.is_empty() => {
             let items = field.items("inputs")?;
             items.iter().map(|item| draw(item, sources)).collect::<Option<_>>().map(Draw::List)
@@ -149,7 +144,7 @@ fn draw<'a>(field: &Field<'a>, sources: &mut Vec<Source<'a>>) -> Option<Draw> {
             match members.iter().find(|(entry, _)| WAYS.contains(&&*entry.key)) {
                 Some((entry, value)) if members.len() == 1 => one_way(&entry.key, value, sources),
                 Some((entry, _)) => {
-                    wrong(format!("has other keys beside `{}`", entry.key), "expected it alone".to_owned())
+                    field.refuse(format!("has other keys beside `{}`", entry.key), "expected it alone")
                 }
                 None => {
                     // The order in the file must not change what a seed gives.
@@ -160,8 +155,8 @@ fn draw<'a>(field: &Field<'a>, sources: &mut Vec<Source<'a>>) -> Option<Draw> {
                 }
             }
         }
-        Val::List(_) | Val::Table(_) => wrong("is empty".to_owned(), EXPECTED.to_owned()),
-        other => wrong(format!("is {}", other.describe()), EXPECTED.to_owned()),
+        Val::List(_) | Val::Table(_) => field.refuse("is empty", EXPECTED),
+        other => field.refuse(format!("is {}", other.describe()), EXPECTED),
     }
 }
 

@@ -96,11 +96,10 @@ pub(crate) fn groups<'a>(
                 || word == CLUSTER
                 || names.iter().any(|taken| taken == word)
             {
-                named.fail(
+                return named.refuse(
                     format!("is {word:?}"),
                     "expected a name that no node, group or word for targets has",
                 );
-                return None;
             }
             names.push(word.to_owned());
         }

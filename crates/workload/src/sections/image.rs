@@ -48,8 +48,7 @@ pub(super) fn container(section: &Section<'_>, workload_dir: &Path) -> Option<(C
     for (key, _) in others.into_iter().filter(|(_, excludes)| *excludes) {
         if let Some(other) = section.field(key).filter(|other| !matches!(other.node.val, Val::Bool(false))) {
             let expected = if key == "cwd" { "expected `workdir`" } else { "expected at most one of them" };
-            other.fail(format!("cannot be combined with `{}`", field.path), expected);
-            return None;
+            return other.refuse(format!("cannot be combined with `{}`", field.path), expected);
         }
     }
     let source = match section.field("build") {
@@ -115,11 +114,10 @@ fn build(field: &Field<'_>, workload_dir: &Path) -> Option<Build> {
     build.context = folder.canonicalize().unwrap_or(folder);
     if !build.file().is_file() {
         let missing = build.file().display().to_string();
-        context.fail(
+        return context.refuse(
             format!("has nothing to build: there is no file {missing}"),
             "expected a folder with a Dockerfile",
         );
-        return None;
     }
     Some(build)
 }
@@ -139,8 +137,7 @@ pub(crate) fn texts(section: &Section<'_>, key: &str) -> Option<Option<Vec<Strin
 
 fn place(field: &Field<'_>, text: &str) -> Option<PathBuf> {
     if !text.starts_with('/') || text.contains('\0') {
-        field.fail(format!("has the path {text:?}"), "expected an absolute path of the image");
-        return None;
+        return field.refuse(format!("has the path {text:?}"), "expected an absolute path of the image");
     }
     Some(text.into())
 }
@@ -158,26 +155,23 @@ fn volumes(section: &Section<'_>, workload_dir: &Path) -> Option<Vec<Volume>> {
         let content = match source {
             None => Content::Own,
             Some(_) if place.file_name().is_none() => {
-                item.fail("would cover the whole image", "expected a folder below /");
-                return None;
+                return item.refuse("would cover the whole image", "expected a folder below /");
             }
             Some(path) if path.starts_with(['.', '/']) => match workload_dir.join(path).canonicalize() {
                 Ok(path) if path.is_dir() || path.is_file() => Content::Copy(path),
                 _ => {
-                    item.fail(
+                    return item.refuse(
                         format!("copies {path}, which is no file or folder"),
                         "expected one that exists",
                     );
-                    return None;
                 }
             },
             Some(name) if is_plain_name(name) => Content::Shared(name.to_owned()),
             Some(other) => {
-                item.fail(
+                return item.refuse(
                     format!("begins with {other:?}"),
                     "expected a name, or a path that begins with . or /",
                 );
-                return None;
             }
         };
         Some(Volume { place, content })

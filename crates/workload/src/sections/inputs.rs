@@ -43,11 +43,10 @@ pub(super) fn inputs(section: &Section<'_>, kind: &Load) -> Option<Inputs> {
         if !kind.settings.contains(&name) {
             let having = LOADS.iter().filter(|load| load.settings.contains(&name));
             let having: Vec<String> = having.map(|load| format!("\"{load}\"")).collect();
-            field.fail(
+            return field.refuse(
                 format!("applies only to loads of kind {}", list(&having, "or")),
                 format!("expected no `{name}`"),
             );
-            return None;
         }
         Some(field)
     };
@@ -103,8 +102,7 @@ fn amounts(field: &Field<'_>) -> Option<(i64, i64)> {
             let expected = format!(
                 "expected two integers from -{MAX_AMOUNT} to {MAX_AMOUNT}, the smaller first: [-5, 4]"
             );
-            field.fail("is not a range of amounts", expected);
-            None
+            field.refuse("is not a range of amounts", expected)
         }
     }
 }

@@ -10,7 +10,7 @@ use super::{custom, inputs, or_default, size_schema, whole_schema};
 use crate::fault::kinds::duration_schema;
 use clients::client::Protocol;
 use clients::load::{Gaps, LoadSpec, Route, UNSCHEDULED_PERIOD};
-use config::{Field, Key, Section, Val, did_you_mean, key, list, nearest};
+use config::{Field, Key, Section, Val, did_you_mean, key, list};
 use histories::history::Sessions;
 use loads::watch::Promise;
 use loads::{Keys, LIVE_KEYS, LOADS, Load, Style};
@@ -346,18 +346,21 @@ fn size(section: &Section<'_>, kind: &Load) -> Option<u32> {
         or_default(section.field(name), 0, |field| {
             let bytes = field.unit(config::units::size, "64KiB")?;
             if bytes > MAX_SIZE_BYTES {
-                field.fail(format!("is {bytes} bytes"), format!("expected at most {MAX_SIZE_BYTES}"));
-                return None;
+                return field
+                    .refuse(format!("is {bytes} bytes"), format!("expected at most {MAX_SIZE_BYTES}"));
             }
             u32::try_from(bytes).ok()
         })
     });
     if let Some(field) = section.field("value-size").filter(|_| !kind.writes_values()) {
-        let help =
-            if kind.sends() { "expected `size`, the length of messages" } else { "expected no `value-size`" };
+        let help = if kind.has_messages() {
+            "expected `size`, the length of messages"
+        } else {
+            "expected no `value-size`"
+        };
         field.fail(format!("does not apply to a load of kind \"{kind}\", which writes no values"), help);
     }
-    of_messages.and(if kind.sends() { of_messages } else { of_values })
+    of_messages.and(if kind.has_messages() { of_messages } else { of_values })
 }
 
 /// Whether `protocol` is for loads of this `kind`; reports it if not.
@@ -408,15 +411,13 @@ fn completed(
                 "is \"{kind}\", which needs `{name}`, but the protocol {:?} does not define it",
                 protocol.name()
             );
-            section.field("kind")?.fail(title, format!("expected a protocol file with `[{name}]`"));
-            return None;
+            return section.field("kind")?.refuse(title, format!("expected a protocol file with `[{name}]`"));
         }
         match mix.iter().find(|(mixed, _)| mixed == name) {
             None => mix.push((name.to_owned(), 0)),
             Some((_, 1..)) if kind.custom.is_none() && kind.setup_ops().contains(op) => {
                 let title = format!("has `{name}`, which is performed once, before the clients begin");
-                section.field("mix")?.fail(title, format!("expected no `{name}`"));
-                return None;
+                return section.field("mix")?.refuse(title, format!("expected no `{name}`"));
             }
             Some(_) => {}
         }
@@ -475,10 +476,8 @@ fn mix(field: &Field<'_>, kind: &Load, protocol: Option<&Protocol>) -> Option<Ve
     for (entry, weight) in field.entries("a table such as { read = 1, write = 1 }")? {
         let name = entry.key.as_str();
         if !known.contains(&name) {
-            let label = match nearest(name, known.iter().copied()) {
-                Some(near) => format!("did you mean `{near}`?"),
-                None => format!("expected {}", list(known, "and")),
-            };
+            let label =
+                did_you_mean(name, known.iter().copied(), &format!("expected {}", list(known, "and")));
             let title = format!("`load.mix` names an operation that kind \"{kind}\" does not have: `{name}`");
             field.sink.fail(&entry.key_at, title, label, None);
             is_valid = false;
@@ -500,8 +499,7 @@ fn mix(field: &Field<'_>, kind: &Load, protocol: Option<&Protocol>) -> Option<Ve
         }
     }
     if is_valid && mix.iter().all(|(_, weight)| *weight == 0) {
-        field.fail("has only weights of 0", "expected at least one weight above 0");
-        return None;
+        return field.refuse("has only weights of 0", "expected at least one weight above 0");
     }
     is_valid.then_some(mix)
 }

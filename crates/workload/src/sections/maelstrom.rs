@@ -112,26 +112,23 @@ fn dialect(section: &Section<'_>, (of_load, load): (&Section<'_>, &LoadSpec)) ->
         let mut kinds: Vec<&str> = all().map(Dialect::kind).collect();
         kinds.dedup();
         let title = format!("is \"{}\", for which Maelstrom has no workload", load.kind);
-        of_load.field("kind")?.fail(title, format!("expected {}", list(&kinds, "or")));
-        return None;
+        return of_load.field("kind")?.refuse(title, format!("expected {}", list(&kinds, "or")));
     };
     let dialect = or_default(section.field("workload"), *first, |field| {
         let named = field.word(&Dialect::NAMES).and_then(Dialect::from_name)?;
         if !fitting.contains(&named) {
             let names: Vec<&str> = fitting.iter().map(|it| it.name()).collect();
-            field.fail(
+            return field.refuse(
                 format!("is \"{named}\", which does not fit `[load]`"),
                 format!("expected {}", list(&names, "or")),
             );
-            return None;
         }
         Some(named)
     })?;
     if let Some((f, _)) = load.mix.iter().find(|(f, _)| !dialect.has(f)) {
         let known: Vec<&str> = load.kind.op_names().into_iter().filter(|f| dialect.has(f)).collect();
         let title = format!("names `{f}`, for which \"{dialect}\" has no message");
-        of_load.field("mix")?.fail(title, format!("expected {}", list(&known, "and")));
-        return None;
+        return of_load.field("mix")?.refuse(title, format!("expected {}", list(&known, "and")));
     }
     if dialect.has_one_object() && (load.keys > 1 || load.rotate.is_some() || load.once > 0.0) {
         let title = format!("[load] has several keys, but the messages of \"{dialect}\" have none");

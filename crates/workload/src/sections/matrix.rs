@@ -28,8 +28,7 @@ pub(crate) fn schema() -> Json {
 pub(crate) fn matrix(field: &Field<'_>, root: &Table) -> Option<Vec<Axis>> {
     let entries = field.entries("a table of variables, each with a list of values")?;
     if entries.is_empty() {
-        field.fail("is empty", "expected a line such as W = [1, 2, 3]");
-        return None;
+        return field.refuse("is empty", "expected a line such as W = [1, 2, 3]");
     }
     let vars = root.table("vars");
     let known: Vec<&str> =
@@ -55,8 +54,7 @@ pub(crate) fn matrix(field: &Field<'_>, root: &Table) -> Option<Vec<Axis>> {
     }
     let cells = axes.iter().map(|axis| axis.values.len()).fold(1, usize::saturating_mul);
     if cells > MAX_CELLS {
-        field.fail(format!("has {cells} combinations"), format!("expected at most {MAX_CELLS}"));
-        return None;
+        return field.refuse(format!("has {cells} combinations"), format!("expected at most {MAX_CELLS}"));
     }
     is_valid.then_some(axes)
 }
@@ -64,16 +62,14 @@ pub(crate) fn matrix(field: &Field<'_>, root: &Table) -> Option<Vec<Axis>> {
 fn values(axis: &Field<'_>) -> Option<Vec<String>> {
     let items = axis.items("values")?;
     if items.is_empty() {
-        axis.fail("has no values", "expected a list such as [1, 2, 3]");
-        return None;
+        return axis.refuse("has no values", "expected a list such as [1, 2, 3]");
     }
     let mut seen = BTreeSet::new();
     let mut values = Vec::new();
     for item in &items {
         let Some(text) = text_of(&item.node.val) else { return item.wrong_type("a string or a number") };
         if !seen.insert(text.clone()) {
-            item.fail(format!("is {text} a second time"), "each value once");
-            return None;
+            return item.refuse(format!("is {text} a second time"), "each value once");
         }
         values.push(text);
     }

@@ -34,23 +34,17 @@ pub(super) fn program(
     }
     let [shared, failover, ready] =
         OWN_KEYS.map(|key| section.field(key).and_then(|field| field.truth()).unwrap_or_default());
-    match render_program(command.text()?, vars?, &[workload_dir, Path::new(".")]) {
-        Ok(mut argv) => {
-            let mut built_in = Vec::new();
-            for word in &mut argv {
-                if let Some(text) = program_instead_of(&workload_dir.join(&*word)) {
-                    // The copy is in the working directory, whichever folder the workload takes it from.
-                    *word = word.rsplit('/').next().unwrap_or_default().to_owned();
-                    built_in.push((word.clone(), text));
-                }
-            }
-            Some(ClientProgram { built_in, argv, shared, failover, ready })
-        }
-        Err(error) => {
-            command.fail(error.message, error.hint);
-            None
+    let argv = render_program(command.text()?, vars?, &[workload_dir, Path::new(".")]);
+    let mut argv = argv.map_err(|error| command.fail(error.message, error.hint)).ok()?;
+    let mut built_in = Vec::new();
+    for word in &mut argv {
+        if let Some(text) = program_instead_of(&workload_dir.join(&*word)) {
+            // The copy is in the working directory, whichever folder the workload takes it from.
+            *word = word.rsplit('/').next().unwrap_or_default().to_owned();
+            built_in.push((word.clone(), text));
         }
     }
+    Some(ClientProgram { built_in, argv, shared, failover, ready })
 }
 
 /// Reports what a program cannot do with these nodes and this load.

@@ -39,9 +39,10 @@ pub(super) fn port_schema() -> Json {
 pub(super) fn own_ports(field: &Field<'_>, nodes: Option<usize>, highest: u64) -> Option<Vec<u16>> {
     let items = field.items("ports")?;
     if let Some(nodes) = nodes.filter(|nodes| *nodes != items.len()) {
-        field
-            .fail(format!("has a length of {}", items.len()), format!("expected {nodes}: one for each node"));
-        return None;
+        return field.refuse(
+            format!("has a length of {}", items.len()),
+            format!("expected {nodes}: one for each node"),
+        );
     }
     items.iter().map(|port| u16::try_from(port.whole(1..=highest)?).ok()).collect()
 }
@@ -147,13 +148,10 @@ fn template(value: &Field<'_>, workload_dir: &Path) -> Option<String> {
     });
     match read {
         Ok(text) => Some(text),
-        Err(error) => {
-            file.fail(
-                format!("cannot be read: {}: {error}", path.display()),
-                "expected a file with a template",
-            );
-            None
-        }
+        Err(error) => file.refuse(
+            format!("cannot be read: {}: {error}", path.display()),
+            "expected a file with a template",
+        ),
     }
 }
 
@@ -173,8 +171,8 @@ pub(super) fn shared(section: &Section<'_>, workload_dir: &Path) -> Option<Vec<P
 fn folder(field: &Field<'_>, workload_dir: &Path) -> Option<PathBuf> {
     let path = workload_dir.join(field.text()?);
     if !path.is_dir() {
-        field.fail(format!("names no directory: {}", path.display()), "expected a directory that exists");
-        return None;
+        return field
+            .refuse(format!("names no directory: {}", path.display()), "expected a directory that exists");
     }
     Some(path)
 }

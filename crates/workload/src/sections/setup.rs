@@ -49,8 +49,7 @@ fn step(item: &Field<'_>, layout: &Layout<'_>, is_installed: bool) -> Option<Set
         }
         (None, Some(request), body) => {
             let Some((method, path)) = request.text()?.split_once(' ') else {
-                request.fail("has no path", "expected a method and a path, such as \"POST /join\"");
-                return None;
+                return request.refuse("has no path", "expected a method and a path, such as \"POST /join\"");
             };
             let action = Action::Request { method: method.to_owned(), path: path.trim().to_owned(), body };
             (request, action)
@@ -65,13 +64,8 @@ fn step(item: &Field<'_>, layout: &Layout<'_>, is_installed: bool) -> Option<Set
         }
     };
     let step = SetupStep { node, action };
-    let argv = match render_step(layout, &step, &layout.example_facts(node)) {
-        Ok(argv) => argv,
-        Err(error) => {
-            field.fail(error.message, error.hint);
-            return None;
-        }
-    };
+    let argv = render_step(layout, &step, &layout.example_facts(node));
+    let argv = argv.map_err(|error| field.fail(error.message, error.hint)).ok()?;
     // The harness itself sends a request, from outside an image.
     if is_installed
         && matches!(step.action, Action::Run(_))

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use crate::render::{check_command, check_program, render_command, render_with};
-use crate::{Layout, Situation, TemplateError};
+use crate::{Layout, Situation};
 use config::{Entry, Field, Node, Section, Table, Val};
 
 /// What the templates are rendered with.
@@ -42,7 +42,7 @@ impl<'a> Trial<'a> {
                             error.key.strip_prefix("cluster.")?.strip_prefix(table)?.strip_prefix('.')?;
                         section.field(table).and_then(|field| entry_field(&field, name))
                     };
-                    return fail_in(&part("env").or_else(|| part("files")).unwrap_or(command), error.error);
+                    return error.error.report(&part("env").or_else(|| part("files")).unwrap_or(command));
                 }
             }
         }
@@ -99,7 +99,7 @@ impl<'a> Trial<'a> {
         let now = Situation { subject, ..layout.first_situation() };
         let argv = match render_command(layout, text, (place, &layout.example_facts(place)), &now) {
             Ok(argv) => argv,
-            Err(error) => return fail_in(field, error),
+            Err(error) => return error.report(field),
         };
         if self.is_installed
             && let Err(error) = check_program(layout, place, &argv[0])
@@ -126,12 +126,6 @@ impl<'a> Trial<'a> {
             None => entry_field(&table("vars")?, has_it(self.layout.vars)?),
         }
     }
-}
-
-/// Reports `error` at its place in the template `field`.
-fn fail_in(field: &Field<'_>, error: TemplateError) {
-    let at = error.range.map_or_else(|| field.node.at.clone(), |range| field.part(range));
-    field.sink.fail(&at, format!("`{}` {}", field.path, error.message), error.hint, None);
 }
 
 pub(super) fn entry_field<'a>(field: &Field<'a>, name: &str) -> Option<Field<'a>> {

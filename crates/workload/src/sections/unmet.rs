@@ -33,13 +33,8 @@ pub(crate) fn of_command(root: &Table, command: &Command) -> Option<Problem> {
     let cluster = root.table("cluster")?;
     let offer = backend::offer(|key| cluster.get(key).is_some());
     let key = offer.obstacle(command.needs)?.key.rsplit('.').next()?;
-    Some(Problem {
-        title: format!("`harness {}` {}", command.name, offer.refusal(command.needs)?),
-        at: Some(cluster.get(key)?.node.at.clone()),
-        label: format!("expected no `{key}`"),
-        help: None,
-        unrunnable: None,
-    })
+    let title = format!("`harness {}` {}", command.name, offer.refusal(command.needs)?);
+    Some(Problem::at(cluster.get(key)?.node.at.clone(), title, format!("expected no `{key}`")))
 }
 
 /// A part of a workload, and the path that removes it.

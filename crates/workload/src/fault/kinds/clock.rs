@@ -70,8 +70,7 @@ fn decode(field: &Field<'_>, nodes: &Roster) -> Option<Box<dyn Fault>> {
     let strobe = optional(&section, "strobe", strobe);
     let skew = Skew { jump_ns: jump_ns?.unwrap_or(0), drift: drift?.unwrap_or(0.0), strobe: strobe? };
     if skew == Skew::default() {
-        field.fail("leaves the clock right", format!("expected {EXPECTED}"));
-        return None;
+        return field.refuse("leaves the clock right", format!("expected {EXPECTED}"));
     }
     Some(Box::new(WrongClock { target: target?, skew }))
 }

@@ -62,8 +62,7 @@ fn decode(field: &Field<'_>, nodes: &Roster) -> Option<Box<dyn Fault>> {
         sync_delay: delay?.unwrap_or_default(),
     };
     if disk == Disk::default() {
-        field.fail("does nothing to the disk", format!("expected {EXPECTED}"));
-        return None;
+        return field.refuse("does nothing to the disk", format!("expected {EXPECTED}"));
     }
     Some(Box::new(BadDisk { target: target?, disk }))
 }

@@ -19,11 +19,10 @@ pub(super) static JOIN: FaultKind = FaultKind {
     decode: |field, nodes| {
         let target = of_replicas(field, nodes)?;
         if !matches!(target, Target::Names(_) | Target::One | Target::All) {
-            field.fail(
+            return field.refuse(
                 "is a target among members",
                 "expected nodes, or \"one\" or \"all\" of those that are no members",
             );
-            return None;
         }
         Some(Box::new(Join(target)))
     },
@@ -53,11 +52,10 @@ fn of_replicas(field: &Field<'_>, roster: &Roster) -> Option<Target> {
         _ => &[],
     };
     if let Some(node) = named.iter().find(|node| !roster.replicas().contains(node)) {
-        field.fail(
+        return field.refuse(
             format!("names {node}, which gets no clients and so is never a member"),
             "expected a node of [cluster]",
         );
-        return None;
     }
     Some(target)
 }

@@ -96,8 +96,7 @@ fn decode(field: &Field<'_>, nodes: &Roster) -> Option<Box<dyn Fault>> {
     let Some(entry) = table.get("clients") else { return Some(Box::new(partition)) };
     let clients = Field { path: format!("{}.clients", field.path), node: &entry.node, sink: field.sink };
     if table.get("isolate").is_none() {
-        clients.fail("goes with `isolate`", "expected { isolate = \"leader\", clients = true }");
-        return None;
+        return clients.refuse("goes with `isolate`", "expected { isolate = \"leader\", clients = true }");
     }
     Some(if clients.truth()? { Box::new(AlsoFromClients(partition)) } else { Box::new(partition) })
 }
@@ -131,11 +130,10 @@ fn at_least_three(field: &Field<'_>, nodes: &Roster, what: &str) -> Option<bool>
 fn groups(field: &Field<'_>, nodes: &Roster) -> Option<Vec<Vec<String>>> {
     let items = field.items("groups")?;
     if items.len() < 2 || items.iter().any(|item| !matches!(item.node.val, Val::List(_))) {
-        field.fail(
+        return field.refuse(
             if items.len() < 2 { "has fewer than two groups" } else { "is not a list of groups" },
             "expected groups such as [[\"A\"], [\"B\", \"C\"]]",
         );
-        return None;
     }
     let mut groups: Vec<Vec<String>> = Vec::new();
     let mut fine = true;
@@ -178,8 +176,7 @@ fn table(field: &Field<'_>, nodes: &Roster) -> Option<Partition> {
             None => target == Target::Majority && nodes.len() == 2,
         };
         if everyone {
-            field.fail("is every node: nobody is left to be cut off from", "expected fewer nodes");
-            return None;
+            return field.refuse("is every node: nobody is left to be cut off from", "expected fewer nodes");
         }
         let Some(with) = section.field("with") else { return Some(Partition::Isolate(target)) };
         with.word(COMPANY)?;
@@ -192,14 +189,12 @@ fn table(field: &Field<'_>, nodes: &Roster) -> Option<Partition> {
         };
         if minority == 0 || !one {
             let title = if one { "needs at least 3 nodes" } else { "gives company to one node only" };
-            with.fail(title, "expected isolate = \"leader\", or one node, of at least three");
-            return None;
+            return with.refuse(title, "expected isolate = \"leader\", or one node, of at least three");
         }
         return Some(Partition::IsolateWithMinority(target));
     }
     if let Some(with) = section.field("with") {
-        with.fail("goes with `isolate`", "expected { isolate = \"leader\", with = \"minority\" }");
-        return None;
+        return with.refuse("goes with `isolate`", "expected { isolate = \"leader\", with = \"minority\" }");
     }
     if let Some(field) = section.field("bridge") {
         at_least_three(&field, nodes, "a bridge")?;
@@ -209,8 +204,7 @@ fn table(field: &Field<'_>, nodes: &Roster) -> Option<Partition> {
             && !matches!(&target, Target::One)
             && !matches!(&target, Target::Names(names) if names.len() == 1)
         {
-            field.fail("is not one node", "expected one node, or \"one\"");
-            return None;
+            return field.refuse("is not one node", "expected one node, or \"one\"");
         }
         return Some(Partition::Bridge(target));
     }

@@ -70,21 +70,19 @@ fn decode(field: &Field<'_>, nodes: &Roster) -> Option<Box<dyn Fault>> {
     let mut waits = WAITS.iter().filter_map(|(name, point)| Some((name, *point, section.field(name)?)));
     let at_call = match (waits.next(), waits.next(), section.field("path")) {
         (Some((first, ..)), Some((.., second)), _) => {
-            second.fail(
+            return second.refuse(
                 format!("cannot go with `{first}`"),
                 "expected one of them: a fault waits for one call",
             );
-            return None;
         }
         (Some((_, point, field)), ..) => {
             Some(AtCall { point, number: field.whole(1..=MAX_CALL)?, path: path? })
         }
         (None, _, Some(field)) => {
-            field.fail(
+            return field.refuse(
                 "goes with `at-sync`",
                 "expected at-sync = 1 beside it, for the next sync of such a file",
             );
-            return None;
         }
         (None, _, None) => None,
     };

@@ -57,10 +57,7 @@ fn decode(field: &Field<'_>, roster: &Roster) -> Option<Box<dyn Fault>> {
     let target = section.field("node").map_or(Some(Target::One), |node| Target::decode(&node, roster));
     let fault = match (section.field("name"), command::KEYS.iter().find_map(|key| section.field(key.name))) {
         (Some(name), None) => named(&name, roster),
-        (Some(_), Some(other)) => {
-            other.fail("stands beside `name`", "expected it in [commands]");
-            None
-        }
+        (Some(_), Some(other)) => other.refuse("stands beside `name`", "expected it in [commands]"),
         (None, _) => UserFault::decode(&section).map(|fault| (None, fault)),
     };
     Some(Box::new(Run { target: target?, drawn: Some(fault?) }))
@@ -73,8 +70,7 @@ fn named(field: &Field<'_>, roster: &Roster) -> Option<(Option<String>, UserFaul
             true => "expected { node = \"leader\", command = \"…\" }".to_owned(),
             false => did_you_mean(name, names.iter().copied(), &format!("expected {}", list(&names, "or"))),
         };
-        field.fail(format!("is {name:?}, which is no name in [commands]"), expected);
-        return None;
+        return field.refuse(format!("is {name:?}, which is no name in [commands]"), expected);
     };
     Some((Some(name.to_owned()), fault.clone()))
 }

@@ -39,19 +39,17 @@ struct Upgrade {
 fn decode(field: &Field<'_>, roster: &Roster) -> Option<Box<dyn Fault>> {
     let versions = &roster.versions;
     if versions.is_empty() {
-        field.fail(
+        return field.refuse(
             "has no version to go to",
             "expected a table such as [versions.v2], with the variables that differ",
         );
-        return None;
     }
     if !matches!(field.node.val, Val::Table(_)) {
         let [only] = &versions[..] else {
-            field.fail(
+            return field.refuse(
                 "does not say to which version",
                 format!("expected {{ node = …, to = {:?} }}", versions[0]),
             );
-            return None;
         };
         return Some(Box::new(Upgrade { target: Target::decode(field, roster)?, to: only.clone() }));
     }
@@ -62,8 +60,7 @@ fn decode(field: &Field<'_>, roster: &Roster) -> Option<Box<dyn Fault>> {
     let to = field.text()?;
     if !known.contains(&to) {
         let expected = did_you_mean(to, known.iter().copied(), &format!("expected {}", list(&known, "or")));
-        field.fail(format!("names a version that does not exist: {to:?}"), expected);
-        return None;
+        return field.refuse(format!("names a version that does not exist: {to:?}"), expected);
     }
     Some(Box::new(Upgrade { target: target?, to: to.to_owned() }))
 }

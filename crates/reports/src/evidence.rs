@@ -7,8 +7,8 @@ use histories::history::machine::{MachineEvidence, Seen};
 use histories::history::nemesis::{Evidence, Exit, LinkTotals, Links};
 use serde_json::{Map, Value as Json};
 
-use super::machines;
 use super::results::FaultRow;
+use super::{in_order, machines};
 
 /// Formats JSON as text: `{"pid":12,"signal":9}` becomes `pid 12, signal 9`; nested names are joined by spaces.
 pub fn json_text(json: &Json) -> String {
@@ -174,12 +174,10 @@ fn describe_exits(exits: &BTreeMap<String, Exit>) -> Vec<String> {
             (None, Some(code)) => format!("by itself with exit code {code}"),
             (None, None) => "for an unknown reason".to_owned(),
         };
-        let at = ways.iter().position(|(known, ..)| *known == how).unwrap_or_else(|| {
-            ways.push((how, Vec::new(), Vec::new()));
-            ways.len() - 1
-        });
-        ways[at].1.push(node);
-        ways[at].2.extend(exit.pid.map(|pid| pid.to_string()));
+        let (_, nodes, pids) =
+            in_order::entry(&mut ways, |(known, ..)| *known == how, || (how.clone(), Vec::new(), Vec::new()));
+        nodes.push(node);
+        pids.extend(exit.pid.map(|pid| pid.to_string()));
     }
     let phrase = |(how, nodes, pids): (String, Vec<&str>, Vec<String>)| {
         let pids = match pids.as_slice() {

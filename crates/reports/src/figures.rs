@@ -8,6 +8,7 @@ use checks::Measures;
 use serde_json::{Map, Value as Json};
 
 use super::evidence::{duration, json_text, scalar};
+use super::in_order;
 use super::results::{CheckRow, FaultRow, Results};
 use super::style::{Paint, Style};
 use super::verdict::is_link_fault;
@@ -126,11 +127,8 @@ fn recoveries(rows: &[Json], faults_on_links: &[&str], is_chat: bool) -> Option<
     let mut faults: Vec<(&str, Nodes)> = Vec::new();
     for row in rows {
         let (fault, node) = (row.get("fault")?.as_str()?, row.get("node")?.as_str()?);
-        let at = faults.iter().position(|(known, _)| *known == fault).unwrap_or_else(|| {
-            faults.push((fault, Nodes::new()));
-            faults.len() - 1
-        });
-        faults[at].1.entry(node).or_default().push(number(row, "ms"));
+        let (_, nodes) = in_order::entry(&mut faults, |(known, _)| *known == fault, || (fault, Nodes::new()));
+        nodes.entry(node).or_default().push(number(row, "ms"));
     }
     let mut sentences: Vec<(f64, String)> = Vec::new();
     for (fault, nodes) in &faults {
@@ -148,11 +146,10 @@ fn recoveries(rows: &[Json], faults_on_links: &[&str], is_chat: bool) -> Option<
         if faults_on_links.contains(fault) && slowest < SLOW_MS {
             continue;
         }
-        let who = match names.as_slice() {
-            [] => continue,
-            [only] => (*only).to_owned(),
-            [first @ .., last] => format!("{} and {last}", first.join(", ")),
-        };
+        if names.is_empty() {
+            continue;
+        }
+        let who = checks::list(&names);
         let within = if names.len() > 1 || times > 1 { "at most " } else { "" };
         let each = if times > 1 { " each time" } else { "" };
         let line = format!("{who} {answered} again {within}{} after {fault} ended{each}.", duration(slowest));
@@ -170,7 +167,7 @@ fn recoveries(rows: &[Json], faults_on_links: &[&str], is_chat: bool) -> Option<
 
 fn staleness(check: &CheckRow, style: &Style) -> Option<String> {
     let ages = check.stats.get("by_age")?.as_array()?;
-    let share = number(&Json::Object(check.stats.clone()), "p_stale")?;
+    let share = check.stats.get("p_stale")?.as_f64()?;
     let mut rows = Vec::new();
     let (mut reads, mut stale) = (0, 0);
     for age in ages {
@@ -284,12 +281,7 @@ fn flat(item: &Json) -> bool {
 }
 
 fn grid(rows: Vec<(String, &Map<String, Json>)>, style: &Style) -> String {
-    let mut columns: Vec<&String> = Vec::new();
-    for key in rows.iter().flat_map(|(_, row)| row.keys()) {
-        if !columns.contains(&key) {
-            columns.push(key);
-        }
-    }
+    let columns: Vec<&String> = histories::unique(rows.iter().flat_map(|(_, row)| row.keys())).collect();
     let named = rows.iter().any(|(name, _)| !name.is_empty());
     let lead = |text: &str| named.then(|| text.to_owned());
     let headers: Vec<String> =

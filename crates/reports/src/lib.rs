@@ -35,6 +35,7 @@ pub mod verdict;
 mod evidence;
 mod figures;
 mod finding_text;
+mod in_order;
 mod layout;
 mod load;
 mod machines;

@@ -1,5 +1,6 @@
 //! Formats the results of plain checks: the checks, the ladder, and a picture of each violation.
 
+use std::collections::BTreeSet;
 use std::fmt::Write as _;
 
 use super::evidence::describe_check;
@@ -107,14 +108,9 @@ fn violations(judged: &Judged, calls: &Calls, style: &Style) -> String {
     let _ = writeln!(out, "\n{}", style.paint(Paint::Strong, &heading));
     let _ = writeln!(out, "{}", style.wrap(&format!("promised: {}", check.about), 2));
     // One per kind: others of the same kind usually tell the same about another key.
-    let mut kinds: Vec<&str> = Vec::new();
-    let mut new = |proof: &&Violation| {
-        let new = !kinds.contains(&proof.kind);
-        kinds.push(proof.kind);
-        new
-    };
+    let mut kinds = BTreeSet::new();
     let shown: Vec<&Violation> =
-        result.violations.iter().filter(|proof| new(proof)).take(SHOWN_PER_CHECK).collect();
+        result.violations.iter().filter(|proof| kinds.insert(proof.kind)).take(SHOWN_PER_CHECK).collect();
     for (at, proof) in shown.iter().enumerate() {
         let title = format!("#{} {}", at + 1, title(proof));
         let _ = writeln!(out, "\n{}", style.paint(Paint::of(Verdict::Invalid), &style.wrap(&title, 2)));

@@ -100,11 +100,6 @@ impl Progress {
         Self::start(show, counters, main, epoch)
     }
 
-    /// Like [`Self::new`], with lines written to `writer`.
-    pub fn lines_to(writer: impl Write + Send + 'static, counters: Counters, main: Duration) -> Self {
-        Self::start(Show::Lines(Box::new(writer)), counters, main, Instant::now())
-    }
-
     fn start(show: Show, counters: Counters, main: Duration, epoch: Instant) -> Self {
         let tick = match show {
             Show::Bar(_) => Some(REDRAW),
@@ -239,7 +234,12 @@ mod tests {
     #[test]
     fn lines_contain_no_control_codes() {
         let buffer = Buffer::default();
-        let progress = Progress::lines_to(buffer.clone(), Counters::new(|| [0; 3]), s(1.0));
+        let progress = Progress::start(
+            Show::Lines(Box::new(buffer.clone())),
+            Counters::new(|| [0; 3]),
+            s(1.0),
+            Instant::now(),
+        );
         progress.event(&RunEvent::Phase(Phase::Main));
         progress.event(&RunEvent::Warning("\x1b[2J\rgotcha\nsecond line".into()));
         progress.event(&RunEvent::NodeExited { node: "B".into(), expected: false, how: "signal 11".into() });

@@ -4,10 +4,10 @@ use std::fmt::Write as _;
 
 use serde::{Deserialize, Serialize};
 
-use super::power;
 use super::results::{PowerRow, Results, SCHEMA, json_text};
 use super::style::{Paint, Style};
 use super::verdict::{EXIT_BROKEN, EXIT_INVALID, EXIT_UNKNOWN, EXIT_VALID};
+use super::{in_order, power};
 use checks::evidence::{self, Because, Entry};
 use checks::power::{FAULT_SHARE, detection_probability};
 use checks::{CheckMode, Verdict, counted};
@@ -89,19 +89,16 @@ impl RepeatSummary {
 
     pub fn push(&mut self, results: &Results) {
         for check in &results.checks {
-            let at = self.checks.iter().position(|known| known.name == check.name).unwrap_or_else(|| {
-                self.checks.push(RepeatCheck {
-                    name: check.name.clone(),
-                    mode: check.mode,
-                    valid: 0,
-                    invalid: 0,
-                    unknown: 0,
-                    invalid_seeds: Vec::new(),
-                    unknown_seeds: Vec::new(),
-                });
-                self.checks.len() - 1
-            });
-            let row = &mut self.checks[at];
+            let new = || RepeatCheck {
+                name: check.name.clone(),
+                mode: check.mode,
+                valid: 0,
+                invalid: 0,
+                unknown: 0,
+                invalid_seeds: Vec::new(),
+                unknown_seeds: Vec::new(),
+            };
+            let row = in_order::entry(&mut self.checks, |known| known.name == check.name, new);
             match check.verdict {
                 Verdict::Valid => row.valid += 1,
                 Verdict::Invalid => {
@@ -118,9 +115,7 @@ impl RepeatSummary {
             self.power = Some(self.power.take().map_or_else(|| own.clone(), |before| before.and(own)));
         }
         self.verdict = self.verdict.max(results.verdict);
-        if rank(results.exit_code) > rank(self.exit_code) {
-            self.exit_code = results.exit_code;
-        }
+        self.exit_code = worse(self.exit_code, results.exit_code);
         self.runs.push(RepeatRun {
             seed: results.seed,
             verdict: results.verdict,

@@ -27,16 +27,10 @@ impl RunPeriod {
 /// All periods of a run, in order of their start. A repeated fault is a single period, so that names do
 /// not depend on the number of repetitions. Empty for a run without faults.
 pub fn all(results: &Results) -> Vec<RunPeriod> {
-    let mut labels: Vec<&str> = Vec::new();
-    for fault in &results.faults {
-        if !labels.contains(&&*fault.label) {
-            labels.push(&fault.label);
-        }
-    }
-    if labels.is_empty() {
+    if results.faults.is_empty() {
         return Vec::new();
     }
-    let under = labels.into_iter().map(|label| RunPeriod::Under(label.to_owned()));
+    let under = histories::unique(results.faults.iter().map(|fault| RunPeriod::Under(fault.label.clone())));
     [RunPeriod::Healthy].into_iter().chain(under).chain([RunPeriod::Recovered]).collect()
 }
 

@@ -262,12 +262,8 @@ fn checks_table(results: &Results, style: &Style, width: usize) -> String {
         vec![check.name.clone(), mode(check.mode), check.outcome(), judged]
     };
     let rows: Vec<Vec<String>> = results.checks.iter().map(row).collect();
-    let verdict_paint = |column: usize, text: &str| match (column, text) {
-        (2, "valid") => Some(Paint::Good),
-        (2, "unknown") => Some(Paint::Doubt),
-        (2, "invalid") => Some(Paint::Bad),
-        _ => None,
-    };
+    let verdict_paint =
+        |column: usize, text: &str| Verdict::from_name(text).filter(|_| column == 2).map(Paint::of);
     let table = style.table(&["check", "mode", "verdict", "what it judged"], &rows, verdict_paint);
     format!("\n{table}\n")
 }

@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value as Json};
 
+use crate::in_order;
 use crate::results::Results;
 use checks::Measures;
 use histories::history::Level;
@@ -126,41 +127,35 @@ impl CellFiguresBuilder {
     fn availability(&mut self, stats: &Map<String, Json>) {
         for row in rows(stats, "operations") {
             let (Some(f), Some(p50), Some(p99)) =
-                (text(row, "f"), float(row, "p50_ms"), float(row, "p99_ms"))
+                (row["f"].as_str(), row["p50_ms"].as_f64(), row["p99_ms"].as_f64())
             else {
                 continue;
             };
             self.latency.entry(f.to_owned()).or_default().push((p50, p99));
         }
         for row in rows(stats, "nodes_out") {
-            let (Some(f), Some(nodes_out)) = (text(row, "f"), whole(row, "nodes_out")) else { continue };
+            let (Some(f), Some(nodes_out)) = (row["f"].as_str(), row["nodes_out"].as_u64()) else { continue };
             if Level::from_name(f).is_some() {
                 continue;
             }
-            let writes = &mut self.sums.writes;
-            let at = writes.iter().position(|known| known.nodes_out == nodes_out).unwrap_or_else(|| {
-                writes.push(Writes { nodes_out, ..Writes::default() });
-                writes.len() - 1
-            });
-            let known = &mut writes[at];
-            known.ok += whole(row, "ok").unwrap_or_default();
-            known.fail += whole(row, "fail").unwrap_or_default();
-            known.info += whole(row, "info").unwrap_or_default();
+            let new = || Writes { nodes_out, ..Writes::default() };
+            let known = in_order::entry(&mut self.sums.writes, |known| known.nodes_out == nodes_out, new);
+            known.ok += row["ok"].as_u64().unwrap_or_default();
+            known.fail += row["fail"].as_u64().unwrap_or_default();
+            known.info += row["info"].as_u64().unwrap_or_default();
         }
         self.sums.writes.sort_by_key(|writes| writes.nodes_out);
     }
 
     fn staleness(&mut self, f: &str, stats: &Map<String, Json>) {
-        let known = &mut self.sums.staleness;
-        let at = known.iter().position(|known| known.f == f).unwrap_or_else(|| {
-            known.push(Stale { f: f.to_owned(), ..Stale::default() });
-            known.len() - 1
-        });
-        let known = &mut known[at];
+        let new = || Stale { f: f.to_owned(), ..Stale::default() };
+        let known = in_order::entry(&mut self.sums.staleness, |known| known.f == f, new);
         let before = known.stale;
         for row in rows(stats, "by_age") {
-            let (Some(reads), Some(p_stale)) = (whole(row, "reads"), float(row, "p_stale")) else { continue };
-            let (from_ms, until_ms) = (whole(row, "from_ms").unwrap_or_default(), whole(row, "until_ms"));
+            let (Some(reads), Some(p_stale)) = (row["reads"].as_u64(), row["p_stale"].as_f64()) else {
+                continue;
+            };
+            let (from_ms, until_ms) = (row["from_ms"].as_u64().unwrap_or_default(), row["until_ms"].as_u64());
             let stale = (p_stale * reads as f64).round() as u64;
             known.reads += reads;
             known.stale += stale;
@@ -172,14 +167,11 @@ impl CellFiguresBuilder {
         if known.stale == before {
             return;
         }
-        let versions = stats.get("versions_behind").and_then(|versions| whole(versions, "max"));
+        let versions = stats.get("versions_behind").and_then(|versions| versions["max"].as_u64());
         known.versions_behind_max = known.versions_behind_max.max(versions.unwrap_or_default());
-        let behind = |name| stats.get("behind_ms").and_then(|behind| float(behind, name));
+        let behind = |name: &str| stats.get("behind_ms").and_then(|behind| behind[name].as_f64());
         self.behind.entry(f.to_owned()).or_default().extend(behind("p50"));
-        known.behind_max_ms = match (known.behind_max_ms, behind("max")) {
-            (Some(one), Some(other)) => Some(one.max(other)),
-            (one, other) => one.or(other),
-        };
+        known.behind_max_ms = known.behind_max_ms.into_iter().chain(behind("max")).reduce(f64::max);
     }
 
     /// The figures of all runs added so far.
@@ -207,18 +199,6 @@ fn place(f: &str) -> usize {
 
 fn rows<'s>(stats: &'s Map<String, Json>, name: &str) -> impl Iterator<Item = &'s Json> {
     stats.get(name).and_then(Json::as_array).into_iter().flatten()
-}
-
-fn text<'r>(row: &'r Json, name: &str) -> Option<&'r str> {
-    row.get(name)?.as_str()
-}
-
-fn whole(row: &Json, name: &str) -> Option<u64> {
-    row.get(name)?.as_u64()
-}
-
-fn float(row: &Json, name: &str) -> Option<f64> {
-    row.get(name)?.as_f64()
 }
 
 /// The median; for an even number of values the lower of the middle two.

@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 
 pub use figures::{AgeBucket, CellFigures, CellFiguresBuilder, Latency, Stale, Writes};
 
-use super::repeat::{RepeatCheck, RepeatRun, RepeatSummary, rank};
+use super::repeat::{RepeatCheck, RepeatRun, RepeatSummary, worse};
 use super::results::{SCHEMA, json_text};
 use super::verdict::EXIT_VALID;
 use checks::Verdict;
@@ -79,9 +79,7 @@ impl MatrixSummary {
 
     pub fn push(&mut self, cell: MatrixCell) {
         self.verdict = self.verdict.max(cell.verdict);
-        if rank(cell.exit_code) > rank(self.exit_code) {
-            self.exit_code = cell.exit_code;
-        }
+        self.exit_code = worse(self.exit_code, cell.exit_code);
         self.cells.push(cell);
     }
 

@@ -74,10 +74,7 @@ impl MatrixSummary {
             let verdicts = heads.iter().position(|head| *head == VERDICT);
             let table = style.table(&heads, &rows, |column, text| {
                 let first = text.split(' ').next().filter(|_| Some(column) == verdicts)?;
-                [Verdict::Valid, Verdict::Unknown, Verdict::Invalid]
-                    .into_iter()
-                    .find(|verdict| verdict.name() == first)
-                    .map(Paint::of)
+                Verdict::from_name(first).map(Paint::of)
             });
             let _ = writeln!(out, "{table}");
         }
@@ -187,13 +184,8 @@ impl MatrixSummary {
 
     /// Operations for which at least one cell has a latency, reads first.
     fn operations(&self) -> Vec<String> {
-        let mut all: Vec<String> = Vec::new();
-        for latency in self.cells.iter().flat_map(|cell| &cell.figures.latency) {
-            if !all.contains(&latency.f) {
-                all.push(latency.f.clone());
-            }
-        }
-        all
+        let latencies = self.cells.iter().flat_map(|cell| &cell.figures.latency);
+        histories::unique(latencies.map(|latency| latency.f.clone())).collect()
     }
 
     /// Lists the cells that are not valid with the reason, and the command to repeat the first one; or states

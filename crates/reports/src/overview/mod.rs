@@ -99,12 +99,8 @@ fn remarks(rows: &[WorkloadRow]) -> Vec<(&Remark, Vec<Place<'_>>)> {
 /// `in outage (shown here), and in chaos and delay`
 fn found_in(places: &[Place]) -> String {
     let (shown, run) = places[0];
-    let mut others: Vec<String> = Vec::new();
-    for name in places.iter().map(|(row, _)| row.workload()) {
-        if name != shown.workload() && !others.iter().any(|known| known == name) {
-            others.push(name.to_owned());
-        }
-    }
+    let names = places.iter().map(|(row, _)| row.workload()).filter(|name| *name != shown.workload());
+    let mut others: Vec<String> = histories::unique(names).map(str::to_owned).collect();
     if others.len() > NAMED {
         let hidden = others.split_off(NAMED - 1).len();
         others.push(format!("{hidden} more"));

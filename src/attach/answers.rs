@@ -4,7 +4,6 @@ use std::time::Duration;
 
 use regex::Regex;
 
-use super::RETRY_INTERVAL;
 use super::distinct::MAX_REFUSED;
 use super::interface::HTTP_ERRORS;
 use super::place::{self, quoted};
@@ -161,28 +160,19 @@ impl ProtocolSearch<'_> {
 
     /// Reads until the response has the value, for up to `limit`. `None` counts as a rejected write.
     fn shown(&self, read: &OperationTable, key: &str, value: i64, limit: Duration) -> Option<String> {
-        let patience = self.system.allow(limit);
-        loop {
-            let shown = self.ask(READ.name, read, key, 0).answered;
-            let shown = shown.filter(|body| body.contains(&value.to_string()));
-            if shown.is_some() || patience.is_over() {
-                return shown;
-            }
-            std::thread::sleep(RETRY_INTERVAL);
-        }
+        let shown =
+            || self.ask(READ.name, read, key, 0).answered.filter(|body| body.contains(&value.to_string()));
+        self.system.allow(limit).retry(shown, Option::is_some)
     }
 
     /// The rule that matches the response for a missing key.
     pub(super) fn missing_key_rule(&mut self, write: &OperationTable, read: &OperationTable) -> String {
         // An election may be in progress, possibly for only some keys.
         let (key, _) = self.fresh();
-        let patience = self.system.allow(ELECTION_LIMIT);
-        let mut answer = self.ask(READ.name, read, &key, 0);
-        while answer.status.is_some_and(|status| status >= 500) && !is_missing(&answer) && !patience.is_over()
-        {
-            std::thread::sleep(RETRY_INTERVAL);
-            answer = self.ask(READ.name, read, &key, 0);
-        }
+
+        let is_final =
+            |answer: &Exchange| answer.status.is_none_or(|status| status < 500) || is_missing(answer);
+        let answer = self.system.allow(ELECTION_LIMIT).retry(|| self.ask(READ.name, read, &key, 0), is_final);
         let is_missing = is_missing(&answer);
         let body = answer.answered.unwrap_or_default();
         let condition = match answer.status {

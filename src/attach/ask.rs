@@ -142,18 +142,13 @@ pub(super) fn is_unsupported(answer: &Answer, exchange: &Exchange, starting: &At
 
 /// Retries a write until it is accepted, permanently rejected, or `patience` expires. Returns the last response.
 pub(super) fn until_decided(
-    mut write: impl FnMut() -> (Answer, Exchange),
+    write: impl FnMut() -> (Answer, Exchange),
     starting: &AttemptTimeout<'_>,
     patience: &AttemptTimeout<'_>,
 ) -> (Answer, Exchange) {
-    loop {
-        let (answer, exchange) = write();
-        if answer.outcome == Outcome::Ok || is_unsupported(&answer, &exchange, starting) || patience.is_over()
-        {
-            return (answer, exchange);
-        }
-        std::thread::sleep(RETRY_INTERVAL);
-    }
+    patience.retry(write, |(answer, exchange)| {
+        answer.outcome == Outcome::Ok || is_unsupported(answer, exchange, starting)
+    })
 }
 
 impl<'a> OperationRunner<'a> {
@@ -259,14 +254,8 @@ impl<'a> OperationRunner<'a> {
         value: &Value,
         time_limit: &AttemptTimeout<'_>,
     ) -> (Answer, Exchange) {
-        loop {
-            let (answer, exchange) = self.ask(place, f, key, &Value::Nil);
-            let is_shown = answer.outcome == Outcome::Ok && answer.value == *value;
-            if is_shown || time_limit.is_over() {
-                return (answer, exchange);
-            }
-            std::thread::sleep(RETRY_INTERVAL);
-        }
+        let read = || self.ask(place, f, key, &Value::Nil);
+        time_limit.retry(read, |(answer, _)| answer.outcome == Outcome::Ok && answer.value == *value)
     }
 
     /// Writes at the first node that accepts the write; returns its index.

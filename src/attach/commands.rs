@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use regex::Regex;
 
-use super::{OUTPUT_LINES, RETRY_INTERVAL, Running, deliveries, search};
+use super::{OUTPUT_LINES, Running, deliveries, search};
 use clients::client::Request;
 use histories::history::Value;
 use loads::broadcast::SEND;
@@ -29,16 +29,7 @@ pub(super) fn find(system: &Running) -> Option<String> {
         system.ask(0, &protocol, &Request::new(SEND.name, "", &message), SHOWN_LIMIT);
         Some(())
     };
-    let becomes = |is_so: &dyn Fn() -> bool| {
-        let time_limit = system.allow(SHOWN_LIMIT);
-        while !is_so() {
-            if time_limit.is_over() {
-                return false;
-            }
-            std::thread::sleep(RETRY_INTERVAL);
-        }
-        true
-    };
+    let becomes = |is_so: &dyn Fn() -> bool| system.allow(SHOWN_LIMIT).retry(is_so, |is_so| *is_so);
     let mut texts = (93_000..).map(|number| format!("m{number}"));
     let mut try_all = |lines: &[String]| {
         lines.iter().take(MAX_TRIED).zip(&mut texts).find_map(|(line, text)| {
@@ -72,13 +63,7 @@ fn named(output: &[String]) -> Vec<String> {
         }
         others.extend(entry.captures(line).map(|found| format!("{}\n{{{{ value }}}}", &found[1])));
     }
-    let mut lines: Vec<String> = Vec::new();
-    for line in usages.into_iter().chain(others) {
-        if !lines.contains(&line) {
-            lines.push(line);
-        }
-    }
-    lines
+    histories::unique(usages.into_iter().chain(others)).collect()
 }
 
 #[cfg(test)]

@@ -72,13 +72,10 @@ pub(super) fn perform(
     for invoke in &finals {
         let (time_limit, mut is_shown, mut refusal) = (system.allow(SHOWN_WITHIN), false, None);
         for place in 0..system.nodes.len() {
-            let (answer, exchange) = loop {
-                let (answer, exchange) = trial.ask(place, invoke);
-                if is_whole(&answer) || !answer.hints.is_empty() || time_limit.is_over() {
-                    break (answer, exchange);
-                }
-                std::thread::sleep(RETRY_INTERVAL);
-            };
+            let (answer, exchange) = time_limit.retry(
+                || trial.ask(place, invoke),
+                |(answer, _)| is_whole(answer) || !answer.hints.is_empty(),
+            );
             let obstacle = trial.note(place, invoke, &answer, exchange);
             is_shown |= is_whole(&answer);
             match answer.hints.is_empty() {
@@ -220,20 +217,19 @@ impl Trial<'_> {
 
     /// Adds a row for an answer. Returns what to say if that is not the expected one.
     fn note(&mut self, place: usize, invoke: &Invoke, answer: &Answer, exchange: Exchange) -> Obstacle {
-        let (node, f, asked) = (&self.system.nodes[place], invoke.op.name, exchange.asked);
+        let (node, f, asked) = (&self.system.nodes[place], invoke.op.name, &exchange.asked);
         let what = match (&answer.error, &answer.raw) {
             (Some(error), Some(_)) => format!("{node}'s answer to `{asked}` is not understood: {error}"),
             (Some(error), None) => format!("{node} does not perform `{asked}`: {error}"),
             (None, _) => format!("{node}'s answer to `{asked}` lacks what was acknowledged before"),
         };
-        let answered = exchange.answered.unwrap_or_else(|| "–".to_owned());
         // The name of a custom operation says nothing.
         let is_custom = self.workload.load.kind.custom.is_some();
         let mut understood = meaning(if is_custom { "" } else { f }, answer);
         if answer.outcome == Outcome::Ok && (is_custom || invoke.op.mutates() && invoke.op.has_output()) {
             understood += &format!(": {}", answer.value);
         }
-        self.rows.push(Row { what: format!("{f} at {node}"), asked, answered, understood, ..Row::default() });
+        self.rows.push(Row::of(format!("{f} at {node}"), &exchange, understood));
         Obstacle { log: self.system.last_lines(node), ..Obstacle::of(node, what) }
     }
 }

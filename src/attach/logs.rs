@@ -274,14 +274,8 @@ fn order(
         ask(search, PUBLISH.name, &message);
         messages.push(message);
     }
-    let time_limit = search.system.allow(COMMIT_LIMIT);
-    loop {
-        let order = ListingOrder::of(&messages, &ask(search, HISTORY.name, &Value::Nil));
-        if order.is_some() || time_limit.is_over() {
-            return order;
-        }
-        std::thread::sleep(RETRY_INTERVAL);
-    }
+    let order = || ListingOrder::of(&messages, &ask(search, HISTORY.name, &Value::Nil));
+    search.system.allow(COMMIT_LIMIT).retry(order, Option::is_some)
 }
 
 /// How a log shows its messages.

@@ -323,13 +323,8 @@ fn publish_and_read(
     let starting = system.allow(START_LIMIT);
     let mut rows = Vec::new();
     let mut note = |place: usize, f: &str, answer: &Answer, exchange: Exchange, entries: Option<usize>| {
-        rows.push(Row {
-            what: format!("{f} at {}", nodes[place]),
-            asked: exchange.asked,
-            answered: exchange.answered.unwrap_or_else(|| "–".to_owned()),
-            understood: entries.map_or_else(|| meaning(f, answer), |count| format!("entries: {count}")),
-            ..Row::default()
-        });
+        let understood = entries.map_or_else(|| meaning(f, answer), |count| format!("entries: {count}"));
+        rows.push(Row::of(format!("{f} at {}", nodes[place]), &exchange, understood));
     };
     let mut read = || {
         let publish =
@@ -373,15 +368,11 @@ fn publish_and_read(
         let time_limit = system.allow(DELIVERY_LIMIT);
         let mut orders = Vec::new();
         for place in 0..nodes.len() {
-            let has_it = |answer: &Answer| ListingOrder::of(&messages, answer).is_some();
-            let (answer, exchange) = loop {
-                let history = Request::new(HISTORY.name, topic, &Value::Nil);
-                let (answer, exchange) = ask(workload, system, (place, protocol), &history);
-                if has_it(&answer) || time_limit.is_over() {
-                    break (answer, exchange);
-                }
-                std::thread::sleep(RETRY_INTERVAL);
-            };
+            let history = Request::new(HISTORY.name, topic, &Value::Nil);
+            let (answer, exchange) = time_limit.retry(
+                || ask(workload, system, (place, protocol), &history),
+                |(answer, _)| ListingOrder::of(&messages, answer).is_some(),
+            );
             let (order, asked) = (ListingOrder::of(&messages, &answer), exchange.asked.clone());
             let is_missing =
                 |message: &&Value| ListingOrder::of(slice::from_ref(*message), &answer).is_none();

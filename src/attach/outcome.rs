@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use checks::{CheckMode, Need};
+use clients::client::Exchange;
 use workload::Workload;
 
 #[derive(Debug, Default)]
@@ -107,6 +108,14 @@ pub struct Row {
     pub unused: Vec<String>,
     /// Lines of the protocol file that would use some of them.
     pub usable: Vec<String>,
+}
+
+impl Row {
+    /// The row of a request and its answer, if one came.
+    pub(super) fn of(what: String, exchange: &Exchange, understood: String) -> Self {
+        let answered = exchange.answered.clone().unwrap_or_else(|| "–".to_owned());
+        Self { what, asked: exchange.asked.clone(), answered, understood, ..Self::default() }
+    }
 }
 
 /// Why the operations were not completed.

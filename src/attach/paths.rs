@@ -58,27 +58,15 @@ pub(super) fn served(system: &Running) -> Vec<String> {
     let asked = script.map(asked_of_others).unwrap_or_default();
     let is_for_nodes =
         |path: &String| asked.contains(path) || AVOIDED.iter().any(|part| path.to_lowercase().contains(part));
-    let mut paths = Vec::new();
-    for path in described(system).into_iter().chain(script.map(in_source).unwrap_or_default()) {
-        let path = with_key(&path);
-        if !paths.contains(&path) && !is_for_nodes(&path) {
-            paths.push(path);
-        }
-    }
-    paths.truncate(MAX_PATHS);
-    paths
+    let found = described(system).into_iter().chain(script.map(in_source).unwrap_or_default());
+    let paths = found.map(|path| with_key(&path)).filter(|path| !is_for_nodes(path));
+    histories::unique(paths).take(MAX_PATHS).collect()
 }
 
 /// The paths that the program serves, without keys.
 pub(super) fn roots(system: &Running) -> Vec<String> {
-    let mut roots: Vec<String> = Vec::new();
-    for path in served(system) {
-        let root = path.split("/{{").next().unwrap_or_default().trim_end_matches('/');
-        if !roots.iter().any(|known| known == root) {
-            roots.push(root.to_owned());
-        }
-    }
-    roots
+    let root = |path: String| path.split("/{{").next().unwrap_or_default().trim_end_matches('/').to_owned();
+    histories::unique(served(system).into_iter().map(root)).collect()
 }
 
 /// `served`, and those `usual` ones that are not among them.

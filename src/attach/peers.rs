@@ -10,13 +10,9 @@ const MAX_QUOTED: usize = 3;
 pub(super) fn describe_all(system: &Running, value: &Value) -> Option<String> {
     let shared = &system.shared;
     let sent = shared.sent_so_far().unwrap_or_default();
-    let mut quoted: Vec<String> = Vec::new();
-    for sent in sent.of(value) {
-        let text = format!("{} sent {}: `{}`", sent.from, sent.to, sent.message);
-        if quoted.len() < MAX_QUOTED && !quoted.contains(&text) {
-            quoted.push(text);
-        }
-    }
+    let texts =
+        sent.of(value).iter().map(|sent| format!("{} sent {}: `{}`", sent.from, sent.to, sent.message));
+    let quoted: Vec<String> = histories::unique(texts).take(MAX_QUOTED).collect();
     (!quoted.is_empty()).then(|| format!("{}.", quoted.join("; ")))
 }
 

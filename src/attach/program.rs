@@ -2,7 +2,7 @@
 
 use super::ask::meaning;
 use super::outcome::{Obstacle, Row, TryOutcome};
-use super::running::{RETRY_INTERVAL, Running};
+use super::running::Running;
 use super::{each_once, watch};
 use crate::run::options::Options;
 use crate::run::{libraries, programs};
@@ -23,17 +23,11 @@ pub(super) fn perform(
     let mut probe = |f: &str, within| {
         let time_limit = system.allow(within);
         for (place, node) in system.nodes.iter().enumerate().filter(|_| protocol.has(f)) {
-            let (answer, exchange) = loop {
-                let asked =
-                    system.ask(place, protocol, &Request::new(f, "", &Value::Nil), workload.client.timeout);
-                if asked.0.error.is_none() || time_limit.is_over() || mistake(system, false).is_some() {
-                    break asked;
-                }
-                std::thread::sleep(RETRY_INTERVAL);
-            };
-            let (what, understood) = (format!("{f} at {node}"), meaning(f, &answer));
-            let answered = exchange.answered.unwrap_or_else(|| "–".to_owned());
-            attempt.rows.push(Row { what, asked: exchange.asked, answered, understood, ..Row::default() });
+            let ask =
+                || system.ask(place, protocol, &Request::new(f, "", &Value::Nil), workload.client.timeout);
+            let (answer, exchange) = time_limit
+                .retry(ask, |(answer, _)| answer.error.is_none() || mistake(system, false).is_some());
+            attempt.rows.push(Row::of(format!("{f} at {node}"), &exchange, meaning(f, &answer)));
             if let Some(error) = answer.error {
                 let obstacle = Obstacle::new(format!("`{f}` does not succeed at {node}: {error}"));
                 return Err(Obstacle { log: system.last_lines(node), ..obstacle });

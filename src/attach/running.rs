@@ -150,6 +150,17 @@ impl AttemptTimeout<'_> {
     pub(super) fn is_over(&self) -> bool {
         self.own.is_over() || self.system.is_over()
     }
+
+    /// Repeats `attempt` until its result `is_final` or the time is over, and returns the last result.
+    pub(super) fn retry<T>(&self, mut attempt: impl FnMut() -> T, is_final: impl Fn(&T) -> bool) -> T {
+        loop {
+            let result = attempt();
+            if is_final(&result) || self.is_over() {
+                return result;
+            }
+            std::thread::sleep(RETRY_INTERVAL);
+        }
+    }
 }
 
 impl Running {

@@ -278,16 +278,9 @@ pub(super) fn wants_other_form(exchange: &Exchange) -> bool {
 
 /// Words of an error message that may be field names.
 pub(super) fn words(answer: &str) -> Vec<String> {
-    let mut words: Vec<String> = Vec::new();
-    for word in
-        answer.split(|c: char| !c.is_alphanumeric() && c != '_' && c != '-').filter(|word| !word.is_empty())
-    {
-        if !words.iter().any(|known| known == word) && word.parse::<f64>().is_err() {
-            words.push(word.to_owned());
-        }
-    }
-    words.truncate(MAX_WORDS);
-    words
+    let words = answer.split(|c: char| !c.is_alphanumeric() && c != '_' && c != '-');
+    let words = words.filter(|word| !word.is_empty() && word.parse::<f64>().is_err());
+    histories::unique(words).take(MAX_WORDS).map(str::to_owned).collect()
 }
 
 /// JSON field names for the command.

@@ -87,25 +87,13 @@ impl<'s> Watcher<'s> {
         let key = system.plan.prefixed(KEY);
         let request = Request { process: Some(watcher), ..Request::new(f, &key, &input) };
         let (time_limit, timeout) = (system.allow(WITHIN), client.timeout());
-        let (answer, exchange) = loop {
-            let (answer, exchange) = system.runtime.block_on(client.perform_openly(&request, timeout));
-            if answer.outcome == Outcome::Ok || time_limit.is_over() {
-                break (answer, exchange);
-            }
-            std::thread::sleep(RETRY_INTERVAL);
-        };
-        let (asked, answered) = (exchange.asked, exchange.answered.unwrap_or_else(|| "–".to_owned()));
+        let subscribe = || system.runtime.block_on(client.perform_openly(&request, timeout));
+        let (answer, exchange) = time_limit.retry(subscribe, |(answer, _)| answer.outcome == Outcome::Ok);
         let what = format!("{} at {node}", if after.is_some() { "resume" } else { f });
-        rows.push(Row {
-            what,
-            asked: asked.clone(),
-            answered,
-            understood: meaning(f, &answer),
-            ..Row::default()
-        });
+        rows.push(Row::of(what, &exchange, meaning(f, &answer)));
         match answer.error {
             Some(error) => Err(Obstacle::new(format!("`{f}` does not succeed at {node}: {error}"))),
-            None => Ok(Self { system, place, client, asked }),
+            None => Ok(Self { system, place, client, asked: exchange.asked }),
         }
     }
 

@@ -59,6 +59,7 @@ pub struct Judgement {
 }
 
 /// A failure of the submission itself.
+#[derive(Default)]
 struct OwnFailure {
     what: String,
     log: Vec<String>,
@@ -252,13 +253,7 @@ fn own_failure(results: &Results, out_of_memory: bool) -> Option<OwnFailure> {
     }
     if let Some((bypass, _)) = results.basis().bypassed().next() {
         let what = format!("{} reached {} past the address it was given for it", bypass.from, bypass.to);
-        return Some(OwnFailure {
-            what,
-            log: Vec::new(),
-            doubtful: false,
-            stopped: false,
-            breakdown: Some(Breakdown::Bypass),
-        });
+        return Some(OwnFailure { what, breakdown: Some(Breakdown::Bypass), ..OwnFailure::default() });
     }
     let load = &results.load;
     let asked = load.ok + load.fail + load.info;
@@ -271,13 +266,7 @@ fn own_failure(results: &Results, out_of_memory: bool) -> Option<OwnFailure> {
     } else if let Some(row) = load.not_ok.first() {
         what = format!("{what}: {} at {}", row.why, row.node);
     }
-    Some(OwnFailure {
-        what: sentence(&what),
-        log: Vec::new(),
-        doubtful: false,
-        stopped: false,
-        breakdown: None,
-    })
+    Some(OwnFailure { what: sentence(&what), ..OwnFailure::default() })
 }
 
 fn how(exit: &ExitRow) -> String {

@@ -116,13 +116,6 @@ pub struct Journal {
 }
 
 impl Journal {
-    /// Opens the journal in an output folder, and reads its content.
-    pub fn open(folder: &Path) -> Result<(Self, KnownResults), JournalError> {
-        let journal = Self::lock(folder)?;
-        let known = KnownResults::read(&journal.path)?;
-        Ok((journal, known))
-    }
-
     /// Opens the journal in an output folder, whatever its content.
     pub fn lock(folder: &Path) -> Result<Self, JournalError> {
         let path = folder.join(JOURNAL);
@@ -203,16 +196,18 @@ mod tests {
         let dir = tempfile::tempdir().unwrap();
         let records = [prepared("ann", "1"), unit("ann", 1, 1), unit("ann", 2, 1), unit("ann", 1, 3)];
         {
-            let (mut journal, known) = Journal::open(dir.path()).unwrap();
+            let mut journal = Journal::lock(dir.path()).unwrap();
+            let known = KnownResults::read(&journal.path).unwrap();
             assert_eq!(known, KnownResults::default());
             records.iter().for_each(|record| journal.write(record).unwrap());
-            let busy = Journal::open(dir.path()).unwrap_err().to_string();
+            let busy = Journal::lock(dir.path()).unwrap_err().to_string();
             assert!(busy.contains("another grading"), "{busy}");
         }
         let path = dir.path().join(JOURNAL);
         let mut file = OpenOptions::new().append(true).open(&path).unwrap();
         file.write_all(b"{\"record\":\"unit\",\"subm").unwrap();
-        let (mut journal, known) = Journal::open(dir.path()).unwrap();
+        let mut journal = Journal::lock(dir.path()).unwrap();
+        let known = KnownResults::read(&journal.path).unwrap();
         assert_eq!(known.units.values().map(|unit| unit.attempts).collect::<Vec<_>>(), [3, 1]);
         journal.write(&unit("bob", 1, 1)).unwrap();
         // Simulates a full disk during a grading.

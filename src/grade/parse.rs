@@ -77,8 +77,7 @@ fn rubric(top: &Section<'_>, path: &Path) -> Option<Rubric> {
         let item = item?;
         // Their runs would share folders.
         if found.iter().any(|other| title::file_name(&other.name) == title::file_name(&item.name)) {
-            field.fail(format!("is a second item `{}`", item.name), "expected a `name` of its own");
-            return None;
+            return field.refuse(format!("is a second item `{}`", item.name), "expected a `name` of its own");
         }
         found.push(item);
     }
@@ -120,8 +119,7 @@ fn time_limit(field: &Field<'_>) -> Option<Duration> {
 fn named(field: &Field<'_>) -> Option<String> {
     let text = field.text()?;
     if !title::is_title(text) {
-        field.fail(format!("is {text:?}"), title::EXPECTED);
-        return None;
+        return field.refuse(format!("is {text:?}"), title::EXPECTED);
     }
     Some(text.to_owned())
 }
@@ -197,8 +195,10 @@ fn node(section: &Section<'_>) -> Option<String> {
 fn own_command(node: &Field<'_>) -> Option<String> {
     let text = node.text()?;
     if !text.contains(DIR) {
-        node.fail(format!("is {text:?}"), format!("expected a command with {DIR}, the submission's folder"));
-        return None;
+        return node.refuse(
+            format!("is {text:?}"),
+            format!("expected a command with {DIR}, the submission's folder"),
+        );
     }
     Some(text.to_owned())
 }
@@ -228,8 +228,7 @@ fn required_file(field: &Field<'_>) -> Option<String> {
     let text = field.text()?;
     let inside = |part: Component<'_>| matches!(part, Component::Normal(_) | Component::CurDir);
     if text.is_empty() || !Path::new(text).components().all(inside) {
-        field.fail(format!("is {text:?}"), "expected a path within the submission's folder");
-        return None;
+        return field.refuse(format!("is {text:?}"), "expected a path within the submission's folder");
     }
     Some(text.to_owned())
 }
@@ -237,8 +236,7 @@ fn required_file(field: &Field<'_>) -> Option<String> {
 fn command(field: &Field<'_>) -> Option<String> {
     let text = field.text()?;
     if !shell_words::split(text).is_ok_and(|words| !words.is_empty()) {
-        field.fail(format!("is {text:?}"), "expected a command, as in \"make\"");
-        return None;
+        return field.refuse(format!("is {text:?}"), "expected a command, as in \"make\"");
     }
     Some(text.to_owned())
 }
@@ -278,18 +276,17 @@ fn item(
         key.contains("checkers") && [".command", ".model", ".dir"].iter().any(|end| key.contains(end))
     };
     if let Some(key) = set.iter().filter_map(|set| set.split('=').next()).find(is_program) {
-        section
-            .field("set")?
-            .fail(format!("changes `{key}`"), "expected the programs of checkers in the workload's own file");
-        return None;
+        return section.field("set")?.refuse(
+            format!("changes `{key}`"),
+            "expected the programs of checkers in the workload's own file",
+        );
     }
     let vars = section.field("vars").map_or(Some(BTreeMap::new()), |field| texts(&field))?;
     if vars.contains_key("node") && rules.is_some_and(|rules| !rules.programs.is_empty()) {
-        section.field("vars")?.fail(
+        return section.field("vars")?.refuse(
             "cannot replace `node`",
             "expected one of `programs`, or a workload that starts your program itself",
         );
-        return None;
     }
     let vars: Vec<String> = vars.into_iter().map(|(name, value)| format!("{name}={value}")).collect();
     let credit =
@@ -302,8 +299,7 @@ fn item(
     if let Some(field) = section.field("timeout").filter(|_| timeout <= parsed.load.duration) {
         let (shown, load) = (show_duration(timeout), show_duration(parsed.load.duration));
         let label = format!("expected more than the load's {load}, and time to start and to settle");
-        field.fail(format!("is {shown}: no run could end in that time"), label);
-        return None;
+        return field.refuse(format!("is {shown}: no run could end in that time"), label);
     }
     let known: Vec<&str> = parsed.checks.iter().map(|check| check.0.as_str()).collect();
     for check in &checks {
@@ -311,8 +307,7 @@ fn item(
             let fallback = format!("expected {}", list(&known, "or"));
             let hint = did_you_mean(&check.check, known.iter().copied(), &fallback);
             let title = format!("names `{}`, which is not among the workload's [checks]", check.check);
-            section.field("checks")?.fail(title, hint);
-            return None;
+            return section.field("checks")?.refuse(title, hint);
         }
     }
     if !fine {
@@ -479,8 +474,7 @@ fn flatten(value: &Val, path: &str, found: &mut Vec<String>, show: &dyn Fn(&conf
 fn points(field: &Field<'_>) -> Option<Vec<CheckPoints>> {
     let entries = field.entries("a table of points, { convergence = 10 }")?;
     if entries.is_empty() {
-        field.fail("is empty", "expected at least one check, { convergence = 10 }");
-        return None;
+        return field.refuse("is empty", "expected at least one check, { convergence = 10 }");
     }
     let point = |(entry, value): &(&config::Entry, Field<'_>)| {
         Some(CheckPoints { check: entry.key.clone(), points: value.number(0.0..=MAX_POINTS)? })

@@ -159,9 +159,7 @@ pub fn show(points: f64) -> String {
 
 /// Scores a class: only the given submissions.
 pub fn score(rubric: &Rubric, submissions: &[String], known: &KnownResults) -> ClassScore {
-    let mut names = submissions.to_vec();
-    names.sort();
-    names.dedup();
+    let names = histories::sorted(submissions.iter().cloned());
     let scored = |name: String| {
         let prepared = known.prepared.get(&name);
         let refused = prepared.and_then(|prepared| prepared.refused.clone());

@@ -43,6 +43,7 @@ pub(super) struct View {
     stream: broadcast::Sender<Message>,
 }
 
+#[derive(Default)]
 struct PageState {
     workload: Json,
     phase: &'static str,
@@ -73,17 +74,7 @@ impl View {
             "traced": workload.traced,
             "tour": tour.map(Tour::describe),
         });
-        let seen = PageState {
-            workload: described,
-            phase: "starting",
-            failures: Vec::new(),
-            state: Json::Null,
-            figures: VecDeque::new(),
-            events: VecDeque::new(),
-            answers: VecDeque::new(),
-            replicas: Json::Null,
-            check: Json::Null,
-        };
+        let seen = PageState { workload: described, phase: "starting", ..PageState::default() };
         Self { seen: Mutex::new(seen), stream: broadcast::channel(WAITING).0 }
     }
 
@@ -106,11 +97,7 @@ impl View {
         let mut seen = self.seen.lock();
         seen.phase = phase;
         if phase == "starting" {
-            seen.failures.clear();
-            seen.figures.clear();
-            seen.events.clear();
-            seen.answers.clear();
-            (seen.state, seen.replicas, seen.check) = (Json::Null, Json::Null, Json::Null);
+            *seen = PageState { workload: seen.workload.take(), phase, ..PageState::default() };
         }
         self.tell("phase", &json!({"phase": phase, "failures": []}));
     }

@@ -8,6 +8,7 @@ use super::node_data::Disposable;
 pub use super::options::Options;
 pub use super::phases::Control;
 use super::{conclude, phases, plan, simulated};
+use crate::output::file;
 use reports::results::Results;
 use reports::verdict::EXIT_INVALID;
 use workload::Workload;
@@ -83,8 +84,6 @@ pub fn run_controlled(
 /// Creates the run's folder, with the workload in it.
 fn create_folder(workload: &Workload, options: &Options, started: SystemTime) -> io::Result<Folder> {
     let folder = Folder::create(&options.results, &workload.name, workload.seed, &options.cell, started)?;
-    let told =
-        |error: io::Error| io::Error::new(error.kind(), format!("{}: {error}", folder.workload().display()));
-    std::fs::write(folder.workload(), &workload.resolved).map_err(told)?;
+    std::fs::write(folder.workload(), &workload.resolved).map_err(file::at(&folder.workload()))?;
     Ok(folder)
 }

@@ -34,11 +34,8 @@ impl Folder {
         started: SystemTime,
     ) -> io::Result<Self> {
         let parent = of_workload(results, name);
-        let with_path = |error: io::Error, path: &Path| {
-            io::Error::new(error.kind(), format!("{}: {error}", path.display()))
-        };
-        fs::create_dir_all(&parent).map_err(|error| with_path(error, &parent))?;
-        let parent = parent.canonicalize().map_err(|error| with_path(error, &parent))?;
+        fs::create_dir_all(&parent).map_err(file::at(&parent))?;
+        let parent = parent.canonicalize().map_err(file::at(&parent))?;
         let stamp = stamp(started);
         for attempt in 1..=1000 {
             let suffix = if attempt == 1 { String::new() } else { format!("-{attempt}") };
@@ -48,12 +45,12 @@ impl Folder {
                 Ok(()) => {
                     // A node can leave a program there that runs with the rights of its owner (setuid).
                     let closed = fs::DirBuilder::new().mode(0o700).create(root.join("nodes"));
-                    closed.map_err(|error| with_path(error, &root))?;
+                    closed.map_err(file::at(&root))?;
                     point_or_warn(&parent.join("latest"), Path::new(&leaf));
                     return Ok(Self { root });
                 }
                 Err(error) if error.kind() == io::ErrorKind::AlreadyExists => {}
-                Err(error) => return Err(with_path(error, &root)),
+                Err(error) => return Err(file::at(&root)(error)),
             }
         }
         Err(io::Error::new(

@@ -31,13 +31,10 @@ impl ViolationKind {
         for check in failing {
             for violation in &check.violations {
                 let (kind, assertion) = (violation.kind.clone(), violation.assertion.clone());
-                let kind = ViolationKind { check: check.name.clone(), kind, assertion };
-                if !all.contains(&kind) {
-                    all.push(kind);
-                }
+                all.push(ViolationKind { check: check.name.clone(), kind, assertion });
             }
         }
-        all
+        histories::unique(all).collect()
     }
 
     /// Of `kinds` of a run, the one that is most likely to return: the most frequent one of the first check, or else its worst.

@@ -12,7 +12,7 @@ use std::time::{Duration, Instant, SystemTime};
 use tempfile::TempDir;
 
 use super::kind::ViolationKind;
-use crate::output::disk;
+use crate::output::{disk, file};
 use crate::run::folder::{self, Folder};
 use crate::runner::host::HostWatch;
 use crate::runner::process::{self, RunEnd};
@@ -77,10 +77,10 @@ impl Trials {
     /// # Errors
     /// The folder cannot be created.
     pub fn new(results: &Path, jobs: Option<usize>) -> io::Result<Self> {
-        let with_path =
-            |error: io::Error| io::Error::new(error.kind(), format!("{}: {error}", results.display()));
-        let parent = fs::create_dir_all(results).and_then(|()| results.canonicalize()).map_err(with_path)?;
-        let scratch = tempfile::Builder::new().prefix(".trials").tempdir_in(parent).map_err(with_path)?;
+        let parent =
+            fs::create_dir_all(results).and_then(|()| results.canonicalize()).map_err(file::at(results))?;
+        let scratch =
+            tempfile::Builder::new().prefix(".trials").tempdir_in(parent).map_err(file::at(results))?;
         let mut sweeper = Command::new("/bin/sh");
         sweeper.args(["-c", SWEEP, "sh"]).arg(scratch.path()).process_group(0);
         let sweeper = sweeper.stdin(Stdio::piped()).stdout(Stdio::null()).stderr(Stdio::null()).spawn()?;

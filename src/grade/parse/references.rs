@@ -65,9 +65,6 @@ fn points(field: &Field<'_>, total: f64) -> Option<RangeInclusive<f64>> {
     let Val::List(_) = field.node.val else { return number(field).map(|points| points..=points) };
     match field.items("numbers")?.iter().map(number).collect::<Option<Vec<_>>>()?[..] {
         [least, most] if least <= most => Some(least..=most),
-        _ => {
-            field.fail("is no range", "expected the least and the most, as in [60, 80]");
-            None
-        }
+        _ => field.refuse("is no range", "expected the least and the most, as in [60, 80]"),
     }
 }

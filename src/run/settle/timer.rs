@@ -53,7 +53,7 @@ pub trait Processes {
 }
 
 /// Decides after each poll whether to go on.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub struct SettleTimer {
     within: Duration,
     at_most: Duration,
@@ -82,20 +82,7 @@ pub struct SettleTimer {
 impl SettleTimer {
     /// Waiting ends after `within` without progress, but not before `not_before`; in any case after `at_most`.
     pub fn new(within: Duration, at_most: Duration, not_before: Duration) -> Self {
-        Self {
-            within,
-            at_most,
-            least: None,
-            most: 0,
-            changed: Duration::ZERO,
-            cpu_waits: CpuWaits::default(),
-            harness_waits: CpuWaits::default(),
-            bypasses: 0,
-            talk: None,
-            not_before,
-            woken: None,
-            slept: Duration::ZERO,
-        }
+        Self { within, at_most, not_before, ..Self::default() }
     }
 
     /// Lets the next look count as progress, whatever it shows.

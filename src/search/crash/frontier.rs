@@ -62,6 +62,7 @@ struct Own {
     place: Option<(usize, usize)>,
 }
 
+#[derive(Default)]
 pub struct Frontier {
     /// K of N, from 1.
     part: (usize, usize),
@@ -84,18 +85,7 @@ pub struct Frontier {
 impl Frontier {
     /// `earlier`: what the journal has. The program may have been mended since, so only what has passed counts as tried.
     pub fn new(part: (usize, usize), earlier: Vec<Tried>, urgent: BTreeSet<u64>) -> Self {
-        let mut frontier = Self {
-            part,
-            tasks: BTreeMap::new(),
-            arrivals: 0,
-            kinds: HashMap::new(),
-            own: HashMap::new(),
-            tried: HashMap::new(),
-            tried_after: HashMap::new(),
-            urgent,
-            seen: HashMap::new(),
-            kept: 0,
-        };
+        let mut frontier = Self { part, urgent, ..Self::default() };
         let last: HashMap<u64, Tried> = earlier.into_iter().map(|tried| (tried.id, tried)).collect();
         last.into_values()
             .filter(|it| matches!(it.outcome, Outcome::Passed | Outcome::Same))

@@ -35,6 +35,13 @@ pub struct Tried {
     pub is_blind: bool,
 }
 
+impl Tried {
+    /// A state before its recovery, which it does not need if it is the same as another.
+    pub fn new(id: u64, stage: Stage, after: Option<u64>) -> Self {
+        Self { id, stage, outcome: Outcome::Same, after, more: 0, checks: Vec::new(), is_blind: false }
+    }
+}
+
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Line {

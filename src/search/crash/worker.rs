@@ -91,8 +91,7 @@ impl Worker<'_> {
             .iter()
             .filter(|op| op.is_ok() && op.changes())
             .count();
-        let mut tried =
-            Tried { id, stage, outcome: Outcome::Same, after, more: 0, checks: Vec::new(), is_blind: false };
+        let mut tried = Tried::new(id, stage, after);
         if self.search.progress().frontier.is_new(files, acknowledged) {
             let ids = Vec::from_iter(after.into_iter().chain([id]));
             let Some(recovery) = self.try_state(&state, &mut tried, &ids)? else { return Ok(()) };
@@ -114,15 +113,7 @@ impl Worker<'_> {
         };
         let spare = self.run.writes_after(0).cloned().collect();
         let life = self.search.record(&mut self.tester, Origin::Error(injection), Box::new(fails), spare)?;
-        let mut tried = Tried {
-            id,
-            stage: Stage::Error,
-            outcome: Outcome::Same,
-            after: None,
-            more: 0,
-            checks: Vec::new(),
-            is_blind: false,
-        };
+        let mut tried = Tried::new(id, Stage::Error, None);
         let (steps, points) = (&life.recording.steps, &life.recording.points);
         let Some(failed) = steps.iter().position(|step| step.effect.is_failure()) else {
             // This run has not come so far.
@@ -157,16 +148,7 @@ impl Worker<'_> {
     ) -> Result<Option<Option<Arc<Life>>>, String> {
         let Some(recovered) = self.judge(state, tried, ids)? else { return Ok(None) };
         if let Some(next) = recovered.after_new_write() {
-            let (id, after) = (id(&format!("{} written", tried.id)), Some(tried.id));
-            let mut kept = Tried {
-                id,
-                stage: Stage::NewWrite,
-                outcome: Outcome::Same,
-                after,
-                more: 0,
-                checks: Vec::new(),
-                is_blind: false,
-            };
+            let mut kept = Tried::new(id(&format!("{} written", tried.id)), Stage::NewWrite, Some(tried.id));
             if self.judge(&next, &mut kept, ids)?.is_none() {
                 return Ok(None);
             }

@@ -90,14 +90,14 @@ impl Tried {
         self.broken += more.broken;
         self.took_ms += more.took_ms;
         self.why = more.why.clone().or(self.why.take());
-        for (check, count) in &more.checks {
-            *self.checks.entry(check.clone()).or_default() += count;
-        }
-        for (kind, count) in &more.faults {
-            *self.faults.entry(kind.clone()).or_default() += count;
-        }
-        for (kind, count) in &more.tested {
-            *self.tested.entry(kind.clone()).or_default() += count;
+        for (sums, counts) in [
+            (&mut self.checks, &more.checks),
+            (&mut self.faults, &more.faults),
+            (&mut self.tested, &more.tested),
+        ] {
+            for (name, count) in counts {
+                *sums.entry(name.clone()).or_default() += count;
+            }
         }
         for (message, count) in &more.assertions {
             if self.assertions.len() < MAX_ASSERTIONS || self.assertions.contains_key(message) {

@@ -217,13 +217,7 @@ impl Survey<'_> {
 
 /// The first of these addresses, each once.
 fn candidates(lists: [&Vec<Ipv4Addr>; 3]) -> Vec<Ipv4Addr> {
-    let mut all = Vec::new();
-    for address in lists.into_iter().flatten() {
-        if !all.contains(address) && all.len() < MAX_CANDIDATES {
-            all.push(*address);
-        }
-    }
-    all
+    histories::unique(lists.into_iter().flatten().copied()).take(MAX_CANDIDATES).collect()
 }
 
 /// Does `work` for all items side by side. Returns the first error, once all have ended.

@@ -3,11 +3,11 @@
 use std::fs::{self, File};
 use std::io::{self, BufWriter, ErrorKind, Write};
 use std::path::{Path, PathBuf};
-use std::process::ExitCode;
 
+use super::EXIT_VALID;
 use super::check::MAX_ERROR;
 use super::check::input::history_file;
-use super::{EXIT_BROKEN, EXIT_USAGE, EXIT_VALID};
+use super::exit::{Exit, broken, usage};
 use histories::history::export::{Converted, Target, convert};
 use histories::history::import::{Format, ImportError, Options};
 use reports::ci_log::{Escape, defuse};
@@ -41,15 +41,9 @@ pub struct Args {
 }
 
 /// Runs `harness convert`.
-pub fn main(args: &Args) -> ExitCode {
+pub fn main(args: &Args) -> Exit {
     let checked = |file: PathBuf| check_files(&file, args.output.as_deref(), args.force).map(|()| file);
-    let file = &match history_file(&args.file).and_then(checked) {
-        Ok(file) => file,
-        Err(why) => {
-            eprintln!("error: {why}");
-            return EXIT_USAGE.into();
-        }
-    };
+    let file = &history_file(&args.file).and_then(checked).map_err(usage)?;
     let open = || -> io::Result<Box<dyn Write>> {
         Ok(match &args.output {
             Some(path) => Box::new(BufWriter::new(File::create(path)?)),
@@ -60,19 +54,15 @@ pub fn main(args: &Args) -> ExitCode {
     match convert(file, options, args.to, open) {
         Ok(converted) => {
             print_notes(&converted);
-            EXIT_VALID.into()
+            Ok(EXIT_VALID)
         }
         // The reader closed the pipe (`| head`): not an error.
-        Err(ImportError::Refused(error)) if error.kind() == ErrorKind::BrokenPipe => EXIT_VALID.into(),
+        Err(ImportError::Refused(error)) if error.kind() == ErrorKind::BrokenPipe => Ok(EXIT_VALID),
         Err(ImportError::Refused(error)) => {
             let where_to = args.output.as_deref().map_or("standard output".into(), Path::to_string_lossy);
-            eprintln!("error: {where_to}: cannot be written: {error}");
-            EXIT_BROKEN.into()
+            Err(broken(format!("{where_to}: cannot be written: {error}")))
         }
-        Err(error) => {
-            eprintln!("error: {}", clean(&one_line(&error.to_string(), MAX_ERROR)));
-            EXIT_USAGE.into()
-        }
+        Err(error) => Err(usage(clean(&one_line(&error.to_string(), MAX_ERROR)))),
     }
 }
 

@@ -1,13 +1,13 @@
 //! `harness crash`: tries the crash points of a storage engine.
 
 use std::path::PathBuf;
-use std::process::ExitCode;
 use std::time::{Duration, Instant};
 
 use clap::Args;
 
+use super::exit::{Exit, usage};
 use super::grade::partition;
-use super::isolation::{IsolationArgs, fail};
+use super::isolation::IsolationArgs;
 use super::overrides::{OverrideArgs, flags, show_assumed, show_errors};
 use super::run::{command, print};
 use super::shrink::{rerun, time};
@@ -68,36 +68,28 @@ pub struct CrashArgs {
 }
 
 /// Runs `harness crash`. The exit codes are those of `harness run`.
-pub fn main(args: &CrashArgs) -> ExitCode {
+pub fn main(args: &CrashArgs) -> Exit {
     let overrides =
         Overrides { ignores_faults: true, started_by: Some(&CRASH), ..args.overrides.overrides() };
-    let workload = match Workload::load(&names::workload(&args.file), &overrides) {
-        Ok(workload) => workload,
-        Err(errors) => {
-            show_errors(&errors);
-            return ExitCode::from(EXIT_USAGE);
-        }
+    let Ok(workload) = Workload::load(&names::workload(&args.file), &overrides).inspect_err(show_errors)
+    else {
+        return Ok(EXIT_USAGE);
     };
     show_assumed(&workload);
-    ExitCode::from(perform(args, &workload).unwrap_or_else(fail))
+    perform(args, &workload)
 }
 
-fn perform(args: &CrashArgs, workload: &Workload) -> Result<u8, (u8, String)> {
-    super::hunt::refuse_matrix(workload).and(Subject::check(workload)).map_err(|why| (EXIT_USAGE, why))?;
+fn perform(args: &CrashArgs, workload: &Workload) -> Exit {
+    super::hunt::refuse_matrix(workload).and(Subject::check(workload)).map_err(usage)?;
     // An isolated node is another user, to whom rebuilt files would not belong.
     let (nodes, is_recordable) =
         (&workload.roster.nodes, Subject::is_recordable(workload) && !args.isolation.is_asked());
     if let Some(target) = args.target.as_ref().filter(|target| !nodes.contains(target)) {
-        return Err((
-            EXIT_USAGE,
-            format!("--target: there is no node {target:?}; expected {}", nodes.join(", ")),
-        ));
+        return Err(usage(format!("--target: there is no node {target:?}; expected {}", nodes.join(", "))));
     }
     if args.errors && !is_recordable {
-        return Err((
-            EXIT_USAGE,
-            "--errors cannot be tried where each state takes a whole run (docs/crash.md); the fault `disk` can"
-                .to_owned(),
+        return Err(usage(
+            "--errors cannot be tried where each state takes a whole run (docs/crash.md); the fault `disk` can",
         ));
     }
     let run = args.isolation.enter(workload.has_networks(), args.quiet)?;
@@ -139,7 +131,7 @@ fn by_whole_runs(
     options: Options,
     trials: &Trials,
     (interrupt, board): (&Interrupt, &Board),
-) -> Result<u8, (u8, String)> {
+) -> Exit {
     let began = Instant::now();
     let recorded = whole_runs(&Subject::of(workload), args.target.as_deref(), &options, trials, interrupt);
     let WholeRuns { node, schedules, points, kinds } =
@@ -153,8 +145,7 @@ fn by_whole_runs(
     // A run has only the one fault that it needs.
     let (time, shrink_time) = (time.saturating_sub(began.elapsed()), Duration::ZERO);
     let options = hunt::Options { out, time, shrink_time, part, source, fail_fast, has_seed, rerun };
-    let mut summary = hunt::hunt(&subject, &options, trials, &|| interrupt.asked(), board)
-        .map_err(|why| (EXIT_USAGE, why))?;
+    let mut summary = hunt::hunt(&subject, &options, trials, &|| interrupt.asked(), board).map_err(usage)?;
     let struck = summary.tried.faults.values().sum::<u64>().min(states);
     summary.crashes = Some(hunt::Crashes { node, points, kinds, states, struck });
     if let Some(why) = &summary.problem {

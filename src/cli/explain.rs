@@ -1,8 +1,7 @@
 //! `harness explain`: what a kind of violation means, or what a check requires.
 
-use std::process::ExitCode;
-
-use super::EXIT_USAGE;
+use super::EXIT_VALID;
+use super::exit::{Exit, usage};
 use super::run::print;
 use checks::kinds::{self, KINDS, Kind};
 use checks::{Check, list};
@@ -17,11 +16,11 @@ pub struct ExplainArgs {
     name: Option<String>,
 }
 
-pub fn main(args: &ExplainArgs) -> ExitCode {
+pub fn main(args: &ExplainArgs) -> Exit {
     let style = Style::stdout();
     let Some(name) = args.name.as_deref() else {
         print(&all(&style));
-        return ExitCode::SUCCESS;
+        return Ok(EXIT_VALID);
     };
     // Some names are both.
     let check = checks::find(name).or_else(|| checks::find_of_operations(name));
@@ -30,11 +29,13 @@ pub fn main(args: &ExplainArgs) -> ExitCode {
     if parts.is_empty() {
         let known = KINDS.iter().map(|kind| kind.name).chain(checks::names());
         let help = did_you_mean(name, known, "`harness explain` lists the kinds");
-        eprintln!("error: there is no kind of violation or check `{}`; {help}", one_line(name, 80));
-        return ExitCode::from(EXIT_USAGE);
+        return Err(usage(format!(
+            "there is no kind of violation or check `{}`; {help}",
+            one_line(name, 80)
+        )));
     }
     print(&parts.join("\n\n"));
-    ExitCode::SUCCESS
+    Ok(EXIT_VALID)
 }
 
 fn all(style: &Style) -> String {

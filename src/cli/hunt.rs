@@ -1,13 +1,13 @@
 //! `harness hunt`: searches schedules for violations, and shrinks what it finds.
 
 use std::path::{Path, PathBuf};
-use std::process::ExitCode;
 use std::time::Duration;
 
 use clap::Args;
 
+use super::exit::{Exit, usage};
 use super::grade::partition;
-use super::isolation::{IsolationArgs, fail, interrupt};
+use super::isolation::{IsolationArgs, interrupt};
 use super::overrides::{OverrideArgs, show_assumed, show_errors};
 use super::run::{DEFAULT_RESULTS, print};
 use super::shrink::{rerun, time, unpack};
@@ -69,17 +69,14 @@ fn time_or_zero(text: &str) -> Result<Duration, String> {
 }
 
 /// Runs `harness hunt`. The exit codes are those of `harness run`.
-pub fn main(args: &HuntArgs) -> ExitCode {
+pub fn main(args: &HuntArgs) -> Exit {
     let overrides = args.overrides.overrides();
-    let workload = match Workload::load(&names::workload(&args.file), &overrides) {
-        Ok(workload) => workload,
-        Err(errors) => {
-            show_errors(&errors);
-            return ExitCode::from(EXIT_USAGE);
-        }
+    let Ok(workload) = Workload::load(&names::workload(&args.file), &overrides).inspect_err(show_errors)
+    else {
+        return Ok(EXIT_USAGE);
     };
     show_assumed(&workload);
-    ExitCode::from(perform(args, &workload).unwrap_or_else(fail))
+    perform(args, &workload)
 }
 
 pub(super) fn refuse_matrix(workload: &Workload) -> Result<(), String> {
@@ -123,15 +120,15 @@ pub(super) fn trials(
     Ok(trials)
 }
 
-fn perform(args: &HuntArgs, workload: &Workload) -> Result<u8, (u8, String)> {
-    refuse_matrix(workload).map_err(|why| (EXIT_USAGE, why))?;
+fn perform(args: &HuntArgs, workload: &Workload) -> Exit {
+    refuse_matrix(workload).map_err(usage)?;
     args.isolation.check(workload)?;
     args.clock.check(workload.offer(), &args.isolation)?;
     let out = folder("hunt", workload, args.out.as_deref(), args.partition);
     let (interrupt, mut trials) = (interrupt()?, trials(&out, args.jobs, &args.isolation)?);
     trials.are_simulated = args.clock.simulate;
     let subject = subject(workload, &out);
-    let plan = subject.describe().map_err(|why| (EXIT_USAGE, why))?;
+    let plan = subject.describe().map_err(usage)?;
     let board = Board::new(ProgressMode::choose(args.quiet));
     board.say(&clean(&format!(
         "hunting for {} with {plan}; Ctrl-C keeps what was found",

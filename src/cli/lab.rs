@@ -2,14 +2,14 @@
 
 use std::net::{IpAddr, Ipv4Addr};
 use std::path::{Path, PathBuf};
-use std::process::ExitCode;
 
 use clap::Args;
 
-use super::isolation::{IsolationArgs, fail};
+use super::exit::{Exit, broken};
+use super::isolation::IsolationArgs;
 use super::overrides::{OverrideArgs, flags, show_assumed, show_errors};
 use super::run::{command, print};
-use super::{EXIT_BROKEN, EXIT_USAGE, EXIT_VALID, listen};
+use super::{EXIT_USAGE, EXIT_VALID, listen};
 use crate::lab::{self, TOURS, Tour};
 use crate::run::engine::{Finished, INTERRUPTED};
 use crate::run::options::Options;
@@ -54,7 +54,7 @@ pub struct LabArgs {
 }
 
 /// Runs `harness lab` until it is interrupted.
-pub fn main(args: &LabArgs) -> ExitCode {
+pub fn main(args: &LabArgs) -> Exit {
     let tour = args.tour.as_deref().and_then(Tour::find);
     let overrides = Overrides { started_by: Some(&LAB), ..args.overrides.overrides() };
     let loaded = match (&args.file, tour) {
@@ -63,36 +63,19 @@ pub fn main(args: &LabArgs) -> ExitCode {
         (None, Some(tour)) => Workload::parse(tour.workload(), Path::new(tour.name), &overrides)
             .map(|workload| Some((Vec::new(), workload))),
         // Excluded by the parser of the command line.
-        (None, None) => return ExitCode::from(EXIT_USAGE),
+        (None, None) => return Ok(EXIT_USAGE),
     };
-    let (cell, workload) = match loaded {
-        Ok(Some(first)) => first,
-        Ok(None) => return broken("the workload has no cell"),
-        Err(errors) => {
-            show_errors(&errors);
-            return ExitCode::from(EXIT_USAGE);
-        }
-    };
+    let Ok(first) = loaded.inspect_err(show_errors) else { return Ok(EXIT_USAGE) };
+    let (cell, workload) = first.ok_or_else(|| broken("the workload has no cell"))?;
     show_assumed(&workload);
-    if let Err(error) = args.isolation.check(&workload) {
-        return fail(error).into();
-    }
+    args.isolation.check(&workload)?;
     // Before this process enters a network of its own, where no browser could reach it.
-    let server = match listen::listen(args.host, args.port, lab::SITE) {
-        Ok(server) => server,
-        Err((code, why)) => {
-            eprintln!("error: {why}");
-            return ExitCode::from(code);
-        }
-    };
+    let server = listen::listen(args.host, args.port, lab::SITE)?;
     let url = server.url();
     if !args.no_open {
         listen::open(&url);
     }
-    let options = match args.isolation.enter(workload.has_networks(), false) {
-        Ok(options) => options,
-        Err(error) => return fail(error).into(),
-    };
+    let options = args.isolation.enter(workload.has_networks(), false)?;
     listen::announce(&url);
     let seed = workload.seed;
     // A debugger cannot attach to a traced program, so those of users are traced only on request.
@@ -133,13 +116,9 @@ pub fn main(args: &LabArgs) -> ExitCode {
         show(finished);
         full_disk = finished.results.full_disk().map(str::to_owned).or(full_disk.take());
     };
-    match lab::serve(setup(workload, &overrides), others, tour, server, &mut each) {
-        Ok(()) => {
-            print("\nThe lab has ended.");
-            full_disk.map_or(ExitCode::from(EXIT_VALID), |why| broken(&why))
-        }
-        Err(error) => broken(&error.to_string()),
-    }
+    lab::serve(setup(workload, &overrides), others, tour, server, &mut each).map_err(broken)?;
+    print("\nThe lab has ended.");
+    full_disk.map_or(Ok(EXIT_VALID), |why| Err(broken(why)))
 }
 
 fn show(finished: &Finished) {
@@ -166,9 +145,4 @@ fn left(results: &Results, style: &Style) -> String {
         out.push_str(&format!("\nIts history, logs and report are in\n  {}", style.text(folder)));
     }
     out
-}
-
-fn broken(why: &str) -> ExitCode {
-    eprintln!("error: {why}");
-    ExitCode::from(EXIT_BROKEN)
 }

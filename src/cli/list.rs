@@ -1,8 +1,7 @@
 //! `harness list`: the built-in workloads, protocols and rubrics.
 
-use std::process::ExitCode;
-
-use super::EXIT_USAGE;
+use super::EXIT_VALID;
+use super::exit::{Exit, usage};
 use super::run::print;
 use config::built_in::{self, PROTOCOLS, RUBRICS};
 use reports::style::{Style, one_line};
@@ -15,7 +14,7 @@ pub struct ListArgs {
     prefix: Option<String>,
 }
 
-pub fn main(args: &ListArgs) -> ExitCode {
+pub fn main(args: &ListArgs) -> Exit {
     let prefix = args.prefix.as_deref().unwrap_or_default();
     let mut workloads: Vec<_> = built_in::workloads().collect();
     // Keeps the files of a folder together, also where it has a folder in it.
@@ -43,11 +42,13 @@ pub fn main(args: &ListArgs) -> ExitCode {
         }
     }
     if parts.is_empty() {
-        eprintln!("error: no built-in name begins with `{}`; `harness list` shows all", one_line(prefix, 80));
-        return ExitCode::from(EXIT_USAGE);
+        return Err(usage(format!(
+            "no built-in name begins with `{}`; `harness list` shows all",
+            one_line(prefix, 80)
+        )));
     }
     print(&parts.join("\n\n"));
-    ExitCode::SUCCESS
+    Ok(EXIT_VALID)
 }
 
 /// The key `about` of a file.

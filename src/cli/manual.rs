@@ -6,7 +6,8 @@ use std::process::ExitCode;
 
 use clap_complete::Shell;
 
-use super::EXIT_BROKEN;
+use super::EXIT_VALID;
+use super::exit::{Exit, broken};
 use super::run::print;
 use crate::output::OwnFiles;
 
@@ -33,16 +34,11 @@ pub fn completions(args: &CompletionsArgs, mut command: clap::Command) -> ExitCo
     ExitCode::SUCCESS
 }
 
-pub fn man(ManArgs { folder }: &ManArgs, command: clap::Command) -> ExitCode {
+pub fn man(ManArgs { folder }: &ManArgs, command: clap::Command) -> Exit {
     let mut command = command.disable_help_subcommand(true);
     command.build();
-    match write_pages(&command, &mut OwnFiles::of(folder)) {
-        Ok(()) => ExitCode::SUCCESS,
-        Err(error) => {
-            eprintln!("error: cannot write the pages: {error}");
-            ExitCode::from(EXIT_BROKEN)
-        }
-    }
+    let written = write_pages(&command, &mut OwnFiles::of(folder));
+    written.map(|()| EXIT_VALID).map_err(|error| broken(format!("cannot write the pages: {error}")))
 }
 
 /// Writes the page of `command`, and those of its subcommands.

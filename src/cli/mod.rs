@@ -5,6 +5,7 @@ mod check;
 mod client;
 mod convert;
 mod crash;
+mod exit;
 mod explain;
 mod grade;
 mod hunt;
@@ -140,36 +141,41 @@ pub fn main(cli: Cli) -> ExitCode {
 
 fn perform(command: Command) -> ExitCode {
     match command {
-        Command::Run(args) => run::main(&args),
-        Command::Try(args) => try_out::main(&args),
-        Command::Lab(args) => lab::main(&args),
-        Command::List(args) => list::main(&args),
-        Command::Init(args) => init::main(&args),
-        Command::Check(args) => check::main(&args),
-        Command::Convert(args) => convert::main(&args),
+        Command::Run(args) => end(run::main(&args)),
+        Command::Try(args) => end(try_out::main(&args)),
+        Command::Lab(args) => end(lab::main(&args)),
+        Command::List(args) => end(list::main(&args)),
+        Command::Init(args) => end(init::main(&args)),
+        Command::Check(args) => end(check::main(&args)),
+        Command::Convert(args) => end(convert::main(&args)),
         Command::Grade(args) => grade::main(&args),
         Command::Maelstrom(args) => maelstrom::main(&args),
         Command::Glomers(args) => maelstrom::glomers::main(&args),
         Command::Report(args) => report::main(&args),
-        Command::Serve(args) => serve::main(&args),
-        Command::Explain(args) => explain::main(&args),
+        Command::Serve(args) => end(serve::main(&args)),
+        Command::Explain(args) => end(explain::main(&args)),
         Command::Shrink(args) => shrink::main(&args),
-        Command::Hunt(args) => hunt::main(&args),
-        Command::Crash(args) => crash::main(&args),
-        Command::Trace(args) => trace::main(&args),
+        Command::Hunt(args) => end(hunt::main(&args)),
+        Command::Crash(args) => end(crash::main(&args)),
+        Command::Trace(args) => end(trace::main(&args)),
         Command::Validate(args) => validate::main(args),
-        Command::Selftest(args) => selftest::main(&args),
+        Command::Selftest(args) => end(selftest::main(&args)),
         Command::Schema(args) => schema::main(args),
         Command::Node(args) => node::main(args),
         Command::Client(args) => client::main(args),
         Command::Completions(args) => manual::completions(&args, self::command()),
-        Command::Man(args) => manual::man(&args, self::command()),
+        Command::Man(args) => end(manual::man(&args, self::command())),
         Command::Replay(args) => replay::main(&args),
         Command::Simulator => simulate::simulator(),
         Command::Simulated { folder, file } => simulate::simulated(&folder, &file),
         Command::Warden => warden::main(),
         Command::Agent { home } => agent::main(home),
     }
+}
+
+/// Prints the error of a command, if it has one.
+fn end(exit: exit::Exit) -> ExitCode {
+    exit.unwrap_or_else(isolation::fail).into()
 }
 
 #[cfg(test)]

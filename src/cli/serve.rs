@@ -2,12 +2,12 @@
 
 use std::net::{IpAddr, Ipv4Addr};
 use std::path::{Path, PathBuf};
-use std::process::ExitCode;
 
 use clap::Args;
 
+use super::exit::Exit;
+use super::isolation::interrupt;
 use super::{EXIT_BROKEN, EXIT_USAGE, EXIT_VALID, listen};
-use crate::run::interrupt::Interrupt;
 use crate::serve::{self, Root};
 
 /// Show the runs, hunts and gradings of a folder in the browser, with their pages and files
@@ -34,13 +34,9 @@ pub(super) struct ServerArgs {
     no_open: bool,
 }
 
-pub fn main(args: &ServeArgs) -> ExitCode {
+pub fn main(args: &ServeArgs) -> Exit {
     let advice = "name a folder with results, or make some with `harness run`";
-    let Err((code, why)) = perform(&args.folder, &args.server, advice) else {
-        return ExitCode::from(EXIT_VALID);
-    };
-    eprintln!("error: {why}");
-    ExitCode::from(code)
+    perform(&args.folder, &args.server, advice).map(|()| EXIT_VALID)
 }
 
 /// Serves `folder` until it is interrupted. `advice` is for a user who has no such folder. An error has its exit code.
@@ -55,8 +51,7 @@ pub(super) fn perform(folder: &Path, args: &ServerArgs, advice: &str) -> Result<
         (EXIT_USAGE, why)
     })?;
     let server = listen::listen(args.host, args.port, serve::SITE)?;
-    let interrupt =
-        Interrupt::install().map_err(|error| (EXIT_BROKEN, format!("cannot listen for signals: {error}")))?;
+    let interrupt = interrupt()?;
     if serve::is_empty(&root) {
         eprintln!(
             "note: {} has no runs, hunts or gradings yet; reload the page once it has",

@@ -1,11 +1,11 @@
 //! `harness trace RESULT VALUE`: the path of one value through the cluster.
 
 use std::path::PathBuf;
-use std::process::ExitCode;
 
 use clap::Args;
 
-use super::{EXIT_USAGE, EXIT_VALID};
+use super::EXIT_VALID;
+use super::exit::{Exit, usage};
 use loads::RunRecord;
 use reports::style::Style;
 use reports::trace;
@@ -21,17 +21,9 @@ pub struct TraceArgs {
     wanted: String,
 }
 
-pub fn main(args: &TraceArgs) -> ExitCode {
+pub fn main(args: &TraceArgs) -> Exit {
     let file = if args.result.is_dir() { args.result.join("history.jsonl") } else { args.result.clone() };
-    let record = RunRecord::read(&file).map_err(|error| error.to_string());
-    match record.and_then(|record| trace::render(&record, &args.wanted, &Style::stdout())) {
-        Ok(text) => {
-            super::run::print(&text);
-            ExitCode::from(EXIT_VALID)
-        }
-        Err(error) => {
-            eprintln!("error: {error}");
-            ExitCode::from(EXIT_USAGE)
-        }
-    }
+    let record = RunRecord::read(&file).map_err(usage)?;
+    super::run::print(&trace::render(&record, &args.wanted, &Style::stdout()).map_err(usage)?);
+    Ok(EXIT_VALID)
 }

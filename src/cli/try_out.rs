@@ -1,17 +1,17 @@
 //! `harness try`: tests whether a program can be run under the harness.
 
 use std::path::{Path, PathBuf};
-use std::process::ExitCode;
 use std::sync::mpsc;
 use std::time::{Duration, Instant};
 
 use clap::Args;
 
 use super::client::parse_seconds;
-use super::isolation::{IsolationArgs, fail};
+use super::exit::{Exit, broken, usage};
+use super::isolation::IsolationArgs;
 use super::overrides::{OverrideArgs, flags, show_assumed, show_errors};
 use super::run::{command, print};
-use super::{EXIT_BROKEN, EXIT_INTERRUPTED, EXIT_INVALID, EXIT_USAGE, EXIT_VALID};
+use super::{EXIT_INTERRUPTED, EXIT_INVALID, EXIT_USAGE, EXIT_VALID};
 use crate::attach::{self, Obstacle, Progress, TryOutcome};
 use crate::run::options::Options;
 use checks::Capability;
@@ -49,7 +49,7 @@ const MAX_CHARS: usize = 160;
 const MAX_LINES: usize = 5;
 
 /// Runs `harness try`. Repeats the attempt with changed settings if it suggests some.
-pub fn main(args: &TryArgs) -> ExitCode {
+pub fn main(args: &TryArgs) -> Exit {
     let args = &TryArgs { file: super::names::workload(&args.file), ..args.clone() };
     // Images are built first, as no engine works in the namespaces. Mistakes are told below.
     let loaded = Workload::load(&args.file, &args.overrides.overrides());
@@ -58,15 +58,9 @@ pub fn main(args: &TryArgs) -> ExitCode {
     let has_networks = loaded
         .as_ref()
         .map_or_else(|_| args.overrides.offer().has(Capability::Sandbox), Workload::has_networks);
-    let allowed = loaded.iter().try_for_each(|workload| args.isolation.check(workload));
-    let options = match allowed.and_then(|()| args.isolation.enter(has_networks, false)) {
-        Ok(options) => options,
-        Err(error) => return fail(error).into(),
-    };
-    let results = match tempfile::tempdir() {
-        Ok(results) => results,
-        Err(error) => return broken(&format!("no temporary folder: {error}")),
-    };
+    loaded.iter().try_for_each(|workload| args.isolation.check(workload))?;
+    let options = args.isolation.enter(has_networks, false)?;
+    let results = tempfile::tempdir().map_err(|error| broken(format!("no temporary folder: {error}")))?;
     let progress = Progress::default();
     let reports = report(progress.clone());
     let mut left = args.within;
@@ -83,37 +77,30 @@ pub fn main(args: &TryArgs) -> ExitCode {
         changed.push(obstacle);
     }
     loop {
-        let workload = match Workload::load_cells(&args.file, &overrides) {
-            Ok(cells) => cells.list.into_iter().next().map(|(_, workload)| workload),
-            Err(errors) => {
-                show_errors(&errors);
-                return ExitCode::from(EXIT_USAGE);
-            }
+        let Ok(cells) = Workload::load_cells(&args.file, &overrides).inspect_err(show_errors) else {
+            return Ok(EXIT_USAGE);
         };
-        let Some(workload) = workload else { return broken("the workload has no cell") };
+        let (_, workload) =
+            cells.list.into_iter().next().ok_or_else(|| broken("the workload has no cell"))?;
         let is_spare = |node: &String| workload.roster.members.spare.contains(node);
         if workload.groups.iter().any(|group| group.has_clients)
             || !workload.cluster.nodes.is_sorted_by_key(is_spare)
         {
-            eprintln!(
-                "error: `harness try` needs all nodes with clients in `cluster.nodes`, and spares last"
-            );
-            return ExitCode::from(EXIT_USAGE);
+            return Err(usage(
+                "`harness try` needs all nodes with clients in `cluster.nodes`, and spares last",
+            ));
         }
         let options = Options { results: results.path().to_owned(), ..options.clone() };
         let attempt = attach::attempt(&workload, &options, left, &progress);
         if options.interrupt.asked() {
             eprintln!("interrupted; all nodes were ended");
-            return ExitCode::from(EXIT_INTERRUPTED);
+            return Ok(EXIT_INTERRUPTED);
         }
         // Nodes that cannot write would be blamed.
         if let Some(why) = crate::output::disk::full(results.path()) {
-            return broken(&why);
+            return Err(broken(why));
         }
-        let mut attempt = match attempt {
-            Ok(attempt) => attempt,
-            Err(error) => return broken(&error),
-        };
+        let mut attempt = attempt.map_err(broken)?;
         left = left.saturating_sub(attempt.used);
         let before = std::mem::replace(&mut nodes, workload.cluster.nodes);
         if let Some(obstacle) = &attempt.obstacle
@@ -176,12 +163,7 @@ fn with_plain_reads(args: &TryArgs, overrides: &Overrides) -> Option<Obstacle> {
     Some(Obstacle { what, sets, ..Obstacle::default() })
 }
 
-fn broken(why: &str) -> ExitCode {
-    eprintln!("error: {why}");
-    ExitCode::from(EXIT_BROKEN)
-}
-
-fn show(args: &TryArgs, overrides: &Overrides, changed: &[Obstacle], attempt: TryOutcome) -> ExitCode {
+fn show(args: &TryArgs, overrides: &Overrides, changed: &[Obstacle], attempt: TryOutcome) -> Exit {
     let style = Style::stdout();
     let is_started_otherwise =
         !changed.is_empty() || attempt.sets.iter().any(|set| !set.starts_with("checks."));
@@ -227,19 +209,15 @@ fn show(args: &TryArgs, overrides: &Overrides, changed: &[Obstacle], attempt: Tr
         };
         let said = match reason {
             Some(reason) => format!("Nothing was saved to {}: {reason}.", path.display()),
-            None => match save_workload(args, &overrides, path) {
-                Ok(said) => said,
-                Err(error) => return broken(&format!("{}: {error}", path.display())),
-            },
+            None => save_workload(args, &overrides, path)
+                .map_err(|error| broken(format!("{}: {error}", path.display())))?,
         };
         out.push(format!("\n{}", style.wrap(&said, 0)));
     }
     if let Some(text) = &attempt.protocol {
         match &args.write {
             Some(path) => {
-                if let Err(error) = std::fs::write(path, text) {
-                    return broken(&format!("{}: {error}", path.display()));
-                }
+                std::fs::write(path, text).map_err(|error| broken(format!("{}: {error}", path.display())))?;
                 let what = match attempt.obstacle {
                     Some(_) => "What was found of its protocol, which does not fit yet,",
                     None => "Its protocol",
@@ -262,7 +240,7 @@ fn show(args: &TryArgs, overrides: &Overrides, changed: &[Obstacle], attempt: Tr
         out.push(format!("\nRun it:\n  {saving}{}", command(words)));
     }
     print(&out.join("\n"));
-    ExitCode::from(if attempt.obstacle.is_some() { EXIT_INVALID } else { EXIT_VALID })
+    Ok(if attempt.obstacle.is_some() { EXIT_INVALID } else { EXIT_VALID })
 }
 
 /// Saves the workload with these overrides, and says so.

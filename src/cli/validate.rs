@@ -43,50 +43,8 @@ pub fn main(args: ValidateArgs) -> ExitCode {
     }
     let mut exit = EXIT_VALID;
     for file in &names::any(&args.files) {
-        let table = config::read(file).map(|(_, table)| table).ok();
-        if table.as_ref().is_some_and(parse::is_rubric) {
-            match parse::read(file) {
-                Ok(rubric) => {
-                    print(&format!("ok {}: {}\n", file.display(), rubric.summary()));
-                }
-                Err(errors) => {
-                    show_errors(&errors);
-                    exit = EXIT_USAGE;
-                }
-            }
-            continue;
-        }
-        if table.is_some_and(|table| Protocol::is_meant(|key| table.get(key).is_some())) {
-            match Protocol::load(&file.display().to_string(), Path::new("")) {
-                Ok(protocol) => {
-                    print(&format!("ok {}: {}\n", file.display(), protocol.summary()));
-                }
-                Err(errors) => {
-                    show_errors(&errors);
-                    exit = EXIT_USAGE;
-                }
-            }
-            continue;
-        }
-        match Workload::load_cells(file, &overrides) {
-            Ok(Cells { axes, list }) => {
-                // Cells differ only in their variables, so checking one is enough.
-                let Some((_, workload)) = list.first() else { continue };
-                show_assumed(workload);
-                let mut text = format!("ok {}: {}", file.display(), workload.summary());
-                if !axes.is_empty() {
-                    let names: Vec<&str> = axes.iter().map(|axis| axis.name.as_str()).collect();
-                    text.push_str(&format!(", {} cells of {}", list.len(), names.join(" × ")));
-                }
-                text.push('\n');
-                for warning in &workload.warnings {
-                    text.push_str(&format!("   warning: {warning}\n"));
-                }
-                if args.schedule {
-                    text.push_str(&schedule(workload));
-                }
-                print(&text);
-            }
+        match describe(file, &overrides, args.schedule) {
+            Ok(text) => print(&text),
             Err(errors) => {
                 show_errors(&errors);
                 exit = EXIT_USAGE;
@@ -94,6 +52,35 @@ pub fn main(args: ValidateArgs) -> ExitCode {
         }
     }
     ExitCode::from(exit)
+}
+
+/// The lines about a file without mistakes.
+fn describe(file: &Path, overrides: &Overrides, with_schedule: bool) -> Result<String, config::Problems> {
+    let ok = |summary: String| format!("ok {}: {summary}", file.display());
+    let table = config::read(file).map(|(_, table)| table).ok();
+    if table.as_ref().is_some_and(parse::is_rubric) {
+        return Ok(ok(parse::read(file)?.summary()) + "\n");
+    }
+    if table.is_some_and(|table| Protocol::is_meant(|key| table.get(key).is_some())) {
+        return Ok(ok(Protocol::load(&file.display().to_string(), Path::new(""))?.summary()) + "\n");
+    }
+    let Cells { axes, list } = Workload::load_cells(file, overrides)?;
+    // Cells differ only in their variables, so checking one is enough.
+    let Some((_, workload)) = list.first() else { return Ok(String::new()) };
+    show_assumed(workload);
+    let mut text = ok(workload.summary());
+    if !axes.is_empty() {
+        let names: Vec<&str> = axes.iter().map(|axis| axis.name.as_str()).collect();
+        text.push_str(&format!(", {} cells of {}", list.len(), names.join(" × ")));
+    }
+    text.push('\n');
+    for warning in &workload.warnings {
+        text.push_str(&format!("   warning: {warning}\n"));
+    }
+    if with_schedule {
+        text.push_str(&schedule(workload));
+    }
+    Ok(text)
 }
 
 /// Prints text that quotes files and their names.
@@ -116,13 +103,7 @@ fn expand(files: &[PathBuf], overrides: &Overrides) -> u8 {
     }) {
         return refuse(format!("{name} is not a workload, so it has no faults to expand"));
     }
-    let workload = match Workload::load(file, overrides) {
-        Ok(workload) => workload,
-        Err(errors) => {
-            show_errors(&errors);
-            return EXIT_USAGE;
-        }
-    };
+    let Ok(workload) = Workload::load(file, overrides).inspect_err(show_errors) else { return EXIT_USAGE };
     if !workload.matrix.is_empty() {
         let flags: Vec<String> =
             workload.matrix.iter().map(|axis| format!("--var {}={}", axis.name, axis.values[0])).collect();

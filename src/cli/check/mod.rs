@@ -15,7 +15,6 @@ mod recorded;
 mod transactions;
 
 use std::path::Path;
-use std::process::ExitCode;
 
 use serde_json::json;
 
@@ -24,6 +23,7 @@ pub(super) use self::file_results::FileResults;
 use self::foreign::Foreign;
 use self::input::Input;
 use self::transactions::Isolation;
+use super::exit::{Exit, usage};
 use super::{EXIT_BROKEN, EXIT_INVALID, EXIT_UNKNOWN, EXIT_USAGE, EXIT_VALID};
 use checks::{OF_OPERATIONS, Verdict};
 use histories::history::calls::Calls;
@@ -35,17 +35,10 @@ use reports::style::{Style, clean, one_line};
 pub(super) const MAX_ERROR: usize = 2000;
 
 /// Runs `harness check`.
-pub fn main(CheckArgs { files, options, json }: &CheckArgs) -> ExitCode {
-    let (args, files) = match options.with_files_apart(files) {
-        Ok(apart) => apart,
-        Err(error) => {
-            eprintln!("error: {error}");
-            return EXIT_USAGE.into();
-        }
-    };
+pub fn main(CheckArgs { files, options, json }: &CheckArgs) -> Exit {
+    let (args, files) = options.with_files_apart(files).map_err(usage)?;
     if files.is_empty() {
-        eprintln!("error: no history is named: expected `harness check [OPTIONS] FILE...`");
-        return EXIT_USAGE.into();
+        return Err(usage("no history is named: expected `harness check [OPTIONS] FILE...`"));
     }
     let (mut worst, mut is_broken, mut unreadable) = (Verdict::Valid, false, false);
     for file in &files {
@@ -65,7 +58,7 @@ pub fn main(CheckArgs { files, options, json }: &CheckArgs) -> ExitCode {
         worst = worst.max(verdict);
         super::run::print_exactly(&text);
     }
-    if unreadable { EXIT_USAGE.into() } else { exit_code(worst, is_broken).into() }
+    Ok(if unreadable { EXIT_USAGE } else { exit_code(worst, is_broken) })
 }
 
 /// Checks one file. A history of the harness is read whole only if a check needs more than its operations.

@@ -12,10 +12,12 @@ mod progress;
 
 use progress::Progress;
 
+use super::exit::{broken, usage};
+use super::isolation::interrupt;
 use super::names::{self, Notes};
 use super::overrides::show_errors;
 use super::run::{print_exactly, prints_to_log};
-use super::{EXIT_BROKEN, EXIT_INTERRUPTED, EXIT_INVALID, EXIT_UNKNOWN, EXIT_USAGE, EXIT_VALID};
+use super::{EXIT_INTERRUPTED, EXIT_INVALID, EXIT_UNKNOWN, EXIT_USAGE, EXIT_VALID};
 use crate::grade::class::{self, GradeError, Grading};
 use crate::grade::discover::{self, DiscoverError, Download, Submission};
 use crate::grade::journal::{JOURNAL, Journal, KnownResults};
@@ -28,7 +30,6 @@ use crate::grade::roster::Roster;
 use crate::grade::score::{ClassScore, SubmissionScore, score};
 use crate::grade::{ClassPart, Rubric, parse};
 use crate::output::{disk, file};
-use crate::run::interrupt::Interrupt;
 use crate::runner::{self, host, own_network};
 use cluster::sandbox::{self, IN_FORCE, Isolation};
 use config::built_in;
@@ -106,12 +107,8 @@ pub(super) fn partition(text: &str) -> Result<(usize, usize), String> {
 pub fn main(args: &GradeArgs) -> ExitCode {
     let notes = Notes::unless(args.quiet);
     let args = &GradeArgs { rubric: names::rubric(&args.rubric, notes), ..args.clone() };
-    let (rubric, text) = match parse::read_with_text(&args.rubric) {
-        Ok(read) => read,
-        Err(problems) => {
-            show_errors(&problems);
-            return ExitCode::from(EXIT_USAGE);
-        }
+    let Ok((rubric, text)) = parse::read_with_text(&args.rubric).inspect_err(show_errors) else {
+        return ExitCode::from(EXIT_USAGE);
     };
     // The user's own rubric may mean workloads of theirs that are missing.
     let built_in: Vec<&str> =
@@ -160,14 +157,6 @@ fn grade_and_show(
 }
 
 type Done = Result<Option<(ClassScore, KnownResults)>, (u8, String)>;
-
-fn usage(why: impl ToString) -> (u8, String) {
-    (EXIT_USAGE, why.to_string())
-}
-
-fn broken(why: impl ToString) -> (u8, String) {
-    (EXIT_BROKEN, why.to_string())
-}
 
 fn not_written(error: io::Error) -> (u8, String) {
     if error.kind() == io::ErrorKind::AlreadyExists { usage(error) } else { broken(error) }
@@ -234,8 +223,7 @@ fn grade(args: &GradeArgs, rubric: &Rubric, rubric_text: Option<&str>, out: &Pat
     warn(&isolation, own_network);
     std::fs::create_dir_all(out).map_err(|error| broken(format!("{}: {error}", out.display())))?;
     let jobs = jobs(args, rubric, own_network);
-    let interrupt =
-        Interrupt::install().map_err(|error| broken(format!("cannot listen for signals: {error}")))?;
+    let interrupt = interrupt()?;
     let harness = std::env::current_exe().map_err(broken)?;
     let progress = Progress::new(ProgressMode::choose(args.quiet), &submissions);
     let out = out.canonicalize().map_err(broken)?;

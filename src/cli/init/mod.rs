@@ -4,12 +4,12 @@
 mod client;
 
 use std::path::{Path, PathBuf};
-use std::process::ExitCode;
 
 use clap::ValueEnum;
 
 use self::client::Language;
-use super::EXIT_BROKEN;
+use super::EXIT_VALID;
+use super::exit::{Exit, broken};
 use super::run::{command, print};
 use config::built_in;
 
@@ -108,7 +108,7 @@ impl System {
     }
 }
 
-pub fn main(args: &InitArgs) -> ExitCode {
+pub fn main(args: &InitArgs) -> Exit {
     let (folder, start) = match (&args.other, args.system) {
         (Some(Other::Client { language, folder }), _) => (folder, Start::of_client(*language)),
         (Some(Other::Storage { folder }), _) => (folder, Start::of_storage()),
@@ -123,8 +123,7 @@ pub fn main(args: &InitArgs) -> ExitCode {
             Ok(true) => print(&format!("wrote {}", path.display())),
             Ok(false) => print(&format!("kept  {}, which exists", path.display())),
             Err(error) => {
-                eprintln!("error: cannot write {}: {error}", path.display());
-                return ExitCode::from(EXIT_BROKEN);
+                return Err(broken(format!("cannot write {}: {error}", path.display())));
             }
         }
     }
@@ -145,7 +144,7 @@ pub fn main(args: &InitArgs) -> ExitCode {
         start.about,
         commands.join("\n    ")
     ));
-    ExitCode::SUCCESS
+    Ok(EXIT_VALID)
 }
 
 /// What is written, and how to go on.

@@ -6,13 +6,12 @@ mod part;
 mod series;
 mod side_by_side;
 
-use std::process::ExitCode;
-
 pub(super) use args::DEFAULT_RESULTS;
 pub use args::RunArgs;
 pub(super) use output::{command, print, print_error, print_exactly, prints_to_log, typed};
 
-use super::isolation::{fail, interrupt};
+use super::exit::Exit;
+use super::isolation::interrupt;
 use super::names::{self, Notes};
 use super::overrides::show_errors;
 use super::{EXIT_INTERRUPTED, EXIT_USAGE, EXIT_VALID};
@@ -22,7 +21,7 @@ use reports::overview::WorkloadRow;
 use workload::{Cells, Workload};
 
 /// Runs `harness run`: validates all files, then runs them.
-pub fn main(args: &RunArgs) -> ExitCode {
+pub fn main(args: &RunArgs) -> Exit {
     let files = names::workloads(&args.files, Notes::unless(args.quiet || args.part.is_some()));
     let mut files = files.as_slice();
     if let Some(part) = args.part {
@@ -45,13 +44,12 @@ pub fn main(args: &RunArgs) -> ExitCode {
         }
     }
     if !shown.is_empty() {
-        return ExitCode::from(EXIT_USAGE);
+        return Ok(EXIT_USAGE);
     }
     let all = || workloads.iter().flat_map(|cells| &cells.list).map(|(_, workload)| workload);
-    if let Err(error) = all().try_for_each(|workload| {
-        args.isolation.check(workload).and(args.time.check(workload.offer(), &args.isolation))
-    }) {
-        return fail(error).into();
+    for workload in all() {
+        args.isolation.check(workload)?;
+        args.time.check(workload.offer(), &args.isolation)?;
     }
     let lack = |need| all().any(|workload| !workload.offer().has(need));
     // Workloads with the same fixed ports cannot run in parallel, unless each run has its own network.
@@ -78,29 +76,21 @@ pub fn main(args: &RunArgs) -> ExitCode {
         if args.fail_fast && !is_ordered {
             files.sort_by_key(|(file, _)| workloads[*file].list.first().map(|(_, it)| it.load.duration));
         }
-        return run_several(args, files, if is_ordered { 1 } else { jobs });
+        let interrupt = interrupt()?;
+        return Ok(side_by_side::run(args, files, if is_ordered { 1 } else { jobs }, &|| interrupt.asked()));
     };
-    let entered = args.isolation.enter(all().all(Workload::has_networks) && !args.time.simulate, args.quiet);
-    let code = match entered {
-        Ok(options) => series::run(args, cells, &options, row),
-        Err(error) => return fail(error).into(),
-    };
+    let options =
+        args.isolation.enter(all().all(Workload::has_networks) && !args.time.simulate, args.quiet)?;
+    let code = series::run(args, cells, &options, row);
     if args.part.is_some() {
         side_by_side::hand_over(row);
     }
     // An interrupt between two runs leaves only valid ones behind, which say nothing about the rest.
-    ExitCode::from(if code == EXIT_VALID && !row.is_complete() { EXIT_INTERRUPTED } else { code })
+    Ok(if code == EXIT_VALID && !row.is_complete() { EXIT_INTERRUPTED } else { code })
 }
 
 /// The row of a workload before its first run.
 fn planned(args: &RunArgs, cells: &Cells) -> WorkloadRow {
     let name = cells.list.first().map_or("", |(_, workload)| &workload.name);
     WorkloadRow::new(name, cells.list.len() as u64 * u64::from(args.repeats()))
-}
-
-/// Runs several workloads, and ends with one verdict for all.
-fn run_several(args: &RunArgs, files: Vec<(usize, WorkloadRow)>, jobs: usize) -> ExitCode {
-    interrupt()
-        .map_or_else(fail, |interrupt| side_by_side::run(args, files, jobs, &|| interrupt.asked()))
-        .into()
 }

@@ -7,14 +7,15 @@ mod causes;
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 use std::path::{Path, PathBuf};
-use std::process::{Command, ExitCode};
+use std::process::Command;
 use std::sync::OnceLock;
 
 use clap::Args;
 
 pub use cases::{CASES, Case, PROMISES_TOO_MUCH, Proof, SHIPPED};
 
-use super::{EXIT_BROKEN, EXIT_INTERRUPTED, EXIT_INVALID, EXIT_USAGE, EXIT_VALID};
+use super::exit::{Exit, broken, usage};
+use super::{EXIT_INTERRUPTED, EXIT_INVALID, EXIT_VALID};
 use crate::output::{OwnFiles, disk, file};
 use crate::run::interrupt::Interrupt;
 use crate::runner::process::{self, RunEnd};
@@ -68,27 +69,13 @@ pub struct SelftestArgs {
 }
 
 /// Runs `harness selftest`. Exit codes: 0 if all cases had the expected result, else 1.
-pub fn main(args: &SelftestArgs) -> ExitCode {
-    if let Err(error) = args.time.check(checks::Offer::default(), &args.isolation) {
-        return super::isolation::fail(error).into();
-    }
-    let cases = match selected(args) {
-        Ok(cases) => cases,
-        Err(message) => {
-            eprintln!("error: {message}");
-            return ExitCode::from(EXIT_USAGE);
-        }
-    };
-    let rows = match unpack(&args.results).and_then(|workloads| run_all(args, &cases, &workloads)) {
-        Ok(Some(rows)) => rows,
-        Ok(None) => {
-            eprintln!("interrupted; the runs so far are in {}", args.results.display());
-            return ExitCode::from(EXIT_INTERRUPTED);
-        }
-        Err(error) => {
-            eprintln!("error: {error}");
-            return ExitCode::from(EXIT_BROKEN);
-        }
+pub fn main(args: &SelftestArgs) -> Exit {
+    args.time.check(checks::Offer::default(), &args.isolation)?;
+    let cases = selected(args).map_err(usage)?;
+    let workloads = unpack(&args.results).map_err(broken)?;
+    let Some(rows) = run_all(args, &cases, &workloads).map_err(broken)? else {
+        eprintln!("interrupted; the runs so far are in {}", args.results.display());
+        return Ok(EXIT_INTERRUPTED);
     };
     let text = if args.json {
         selftest::to_json(&rows)
@@ -98,7 +85,7 @@ pub fn main(args: &SelftestArgs) -> ExitCode {
         selftest::render(&rows, &Style::stdout())
     };
     super::run::print_exactly(&text);
-    ExitCode::from(if rows.iter().all(SelftestRow::passed) { EXIT_VALID } else { EXIT_INVALID })
+    Ok(if rows.iter().all(SelftestRow::passed) { EXIT_VALID } else { EXIT_INVALID })
 }
 
 /// The cases selected by the flags.

@@ -77,6 +77,7 @@ pub fn sorted<T: Ord>(items: impl IntoIterator<Item = T>) -> Vec<T> {
 }
 
 /// The items as they come, without those that came before. Each is compared with all earlier ones.
+#[doc(hidden)]
 pub fn unique<T: Clone + PartialEq>(items: impl IntoIterator<Item = T>) -> impl Iterator<Item = T> {
     let mut seen = Vec::new();
     items.into_iter().filter(move |item| {

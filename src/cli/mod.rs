@@ -165,7 +165,7 @@ fn perform(command: Command) -> ExitCode {
         Command::Client(args) => client::main(args),
         Command::Completions(args) => manual::completions(&args, self::command()),
         Command::Man(args) => end(manual::man(&args, self::command())),
-        Command::Replay(args) => replay::main(&args),
+        Command::Replay(args) => end(replay::main(&args)),
         Command::Simulator => simulate::simulator(),
         Command::Simulated { folder, file } => simulate::simulated(&folder, &file),
         Command::Warden => warden::main(),

@@ -1,15 +1,15 @@
 //! `harness replay`: repeats a simulated run, to its end or to a moment at which its nodes can be debugged.
 
 use std::path::{Path, PathBuf};
-use std::process::ExitCode;
 use std::time::Duration;
 
 use clap::Args;
 
-use super::isolation::{IsolationArgs, fail};
+use super::EXIT_INTERRUPTED;
+use super::exit::{Exit, broken, usage};
+use super::isolation::IsolationArgs;
 use super::run::print;
 use super::shrink::folder_of_run;
-use super::{EXIT_BROKEN, EXIT_INTERRUPTED, EXIT_USAGE};
 use crate::run::folder::HISTORY;
 use crate::run::options::Options;
 use crate::run::simulated::replay::{Frozen, Original, Replay};
@@ -51,17 +51,13 @@ fn moment(text: &str) -> Result<Moment, &'static str> {
 }
 
 /// Ends with the run's exit code, or with 4 if the replay is not the same.
-pub fn main(args: &ReplayArgs) -> ExitCode {
-    perform(args).unwrap_or_else(fail).into()
-}
-
-fn perform(args: &ReplayArgs) -> Result<u8, (u8, String)> {
-    let (results, original, stop_at) = load(args).map_err(|why| (EXIT_USAGE, why))?;
+pub fn main(args: &ReplayArgs) -> Exit {
+    let (results, original, stop_at) = load(args).map_err(usage)?;
     let options = Options {
         progress: ProgressMode::choose(args.quiet),
         ..IsolationArgs::default().enter(false, true)?
     };
-    let Some(replay) = original.replay(stop_at, &options).map_err(|why| (EXIT_BROKEN, why))? else {
+    let Some(replay) = original.replay(stop_at, &options).map_err(broken)? else {
         return Ok(EXIT_INTERRUPTED);
     };
     let same = format!("{} steps and {} events", replay.steps, replay.events);
@@ -75,7 +71,7 @@ fn perform(args: &ReplayArgs) -> Result<u8, (u8, String)> {
         return Ok(results.exit_code);
     };
     if !replay.is_stopped {
-        return Err((EXIT_USAGE, "--stop-at: the run was over by then".to_owned()));
+        return Err(usage("--stop-at: the run was over by then"));
     }
     print(&clean(&format!(
         "Stopped at {:.6} s. All {same} so far are those of the run.\n{}",
@@ -91,7 +87,8 @@ fn perform(args: &ReplayArgs) -> Result<u8, (u8, String)> {
 fn load(args: &ReplayArgs) -> Result<(Results, Original, Option<u64>), String> {
     let expected = "expected the folder of a run that was made with --simulate";
     let folder = folder_of_run(&args.run, expected)?;
-    let results = Results::read(folder).map_err(|error| error.to_string())?;
+    let results =
+        Results::read(folder).map_err(|error| format!("{error}; {expected}, and that came to its end"))?;
     let results = Results { folder: Some(folder.display().to_string()), ..results };
     if !results.simulated {
         return Err(format!("{} ran in real time, which cannot be repeated; {expected}", folder.display()));
@@ -139,9 +136,15 @@ fn answered_ns(history: &History, index: u64) -> Option<u64> {
 fn nodes(replay: &Replay) -> String {
     let line = |Frozen { node, pid, command }| format!("  {node}  pid {pid}  {}\n", command.trim());
     let lines: String = replay.frozen().into_iter().map(line).collect();
+    let look = match lines.is_empty() {
+        true => "No node has a process at this moment.",
+        false => {
+            "Look at one with either of these:\n  gdb -iex 'set sysroot /' /proc/PID/exe PID\n  py-spy dump --nonblocking -p PID"
+        }
+    };
+    let files = replay.nodes();
     format!(
-        "{}Their files and logs are in {}\nLook at one with either of these:\n  gdb -iex 'set sysroot /' /proc/PID/exe PID\n  py-spy dump --nonblocking -p PID\nCtrl-C ends them and removes the files.",
-        if lines.is_empty() { "No node has a process at this moment.\n" } else { &lines },
-        replay.nodes().display()
+        "{lines}{look}\nTheir files and logs are in {}\nCtrl-C ends them and removes the files.",
+        files.display()
     )
 }

@@ -225,7 +225,8 @@ fn perform(args: &ShrinkArgs, failure: &Failure, deadline: Instant) -> io::Resul
     print(&if args.json {
         json_text(&shrunk.summary)
     } else {
-        render(args, &shrunk, kept.as_deref(), &saved.rerun)
+        let kept = kept.as_deref().map(|folder| (folder, trials.fails_again(folder, &stop)));
+        render(args, &shrunk, kept, &saved.rerun)
     });
     written.map_err(|error| io::Error::other(format!("{}: {error}", args.out.display())))?;
     check_obstacle()?;
@@ -241,7 +242,8 @@ pub(super) fn rerun(file: &Path, flags: &[String]) -> String {
     command([&["run".to_owned(), file.display().to_string()], flags].concat())
 }
 
-fn render(args: &ShrinkArgs, shrunk: &Shrunk, kept: Option<&Path>, rerun: &str) -> String {
+/// `kept`: the folder of a run, and whether a replay has repeated it.
+fn render(args: &ShrinkArgs, shrunk: &Shrunk, kept: Option<(&Path, bool)>, rerun: &str) -> String {
     let (style, summary) = (Style::stdout(), &shrunk.summary);
     let mut lines = vec![style.paint(Paint::Strong, &style.wrap(&summary.violation, 2))];
     lines.extend(summary.remarks().iter().map(|remark| style.wrap(remark, 2)));
@@ -253,11 +255,13 @@ fn render(args: &ShrinkArgs, shrunk: &Shrunk, kept: Option<&Path>, rerun: &str) 
             lines.push(style.wrap(&format!("- at {}, {}; {}", fault.at(), fault.what(), fault.finding()), 2));
         }
         lines.extend(summary.repetition().map(|repetition| style.wrap(&format!("- {repetition}"), 2)));
-        let page = kept.map(|folder| folder.join("report.html"));
+        let page = kept.map(|(folder, _)| folder.join("report.html"));
         lines.extend(page.map(|page| style.text(&format!("One of its runs: {}", page.display()))));
-        if let Some(folder) = kept.filter(|_| args.clock.simulate) {
+        if let Some((folder, fails_again)) = kept.filter(|_| args.clock.simulate) {
             let replay = command(vec!["replay".to_owned(), folder.display().to_string()]);
-            lines.push(style.text(&format!("That run fails every time:\n  {replay}")));
+            let what =
+                if fails_again { "fails every time" } else { "was not repeated by a replay; this says why" };
+            lines.push(style.text(&format!("That run {what}:\n  {replay}")));
         }
         lines.push(style.text(&format!("Run the small workload:\n  {rerun}")));
     } else {

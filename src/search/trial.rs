@@ -19,6 +19,7 @@ use crate::runner::process::{self, RunEnd};
 use crate::runner::{self, Capacity, Stop, own_network};
 use checks::Capability;
 use reports::results::Results;
+use reports::verdict::EXIT_INVALID;
 use workload::PlainWorkload;
 
 /// Removes the folder `$1` once its input ends, as it does when this process is killed. Nodes may write for a moment longer.
@@ -185,6 +186,16 @@ impl Trials {
             took: began.elapsed(),
             own: own.ok(),
         }
+    }
+
+    /// Whether the simulated run in `folder` was invalid, and a replay has just repeated it.
+    pub fn fails_again(&self, folder: &Path, stop: Stop<'_>) -> bool {
+        let replay = || {
+            let mut command = Command::new(std::env::current_exe()?);
+            command.args(["replay", "--quiet", "--"]).arg(folder).stderr(Stdio::null());
+            process::run(&mut command, None, stop)
+        };
+        self.are_simulated && replay().is_ok_and(|ended| ended.status.code() == Some(EXIT_INVALID.into()))
     }
 
     fn perform(

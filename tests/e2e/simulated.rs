@@ -76,6 +76,16 @@ fn calls_do_what_they_do_in_real_time() {
     assert_eq!(fs::read_to_string(lab.folder().join("nodes/A/seen")).unwrap(), real);
 }
 
+#[test]
+#[ignore = "slow tier: needs namespaces and python3"]
+fn a_thread_that_works_is_not_slowed_down_as_one_that_polls_is() {
+    let probe = python("simulated/work.py");
+    let (lab, ended) = after(&format!("[ {{{{ id }}}} != A ] || {probe} >seen")).run_with(&FLAGS);
+    ended.expect_code(0);
+    let seen = fs::read_to_string(lab.folder().join("nodes/A/seen")).unwrap();
+    assert_eq!(seen, "write False\nread False\nsend False\npoll True\nread at the end True\n");
+}
+
 fn is_refused(line: &str, why: &str) {
     let results = after(&format!("(sleep 1; {line}) &"))
         .bug("no-tick")
@@ -91,6 +101,7 @@ fn is_refused(line: &str, why: &str) {
 
 cases!(#[ignore = "slow tier: needs namespaces and python3"] there_is_no_verdict {
 if_a_program_spins => is_refused("while :; do :; done", "a loop that spins"),
+if_it_computes_and_reads_the_clock => is_refused("python3 -c 'import time\nwhile time.time(): sum(range(9999))'", "a loop that spins"),
 if_it_sleeps_in_the_kernel => is_refused("mkfifo pipe; cat pipe", "waits in a way that is not simulated"),
 if_it_needs_io_uring => is_refused("python3 -c 'import ctypes; exit(ctypes.CDLL(None).syscall(425, 1, 0))'", "io_uring"),
 });
@@ -121,6 +132,32 @@ fn a_replay_says_what_has_changed_or_where_it_diverged() {
     replay(&lab, &[]).expect_code(1);
     fs::write(hidden, "").unwrap();
     fails("the replay diverged at 0.0");
+}
+
+#[test]
+#[ignore = "slow tier: needs namespaces"]
+fn a_replay_overwrites_no_data_that_the_run_has_left_outside_its_folder() {
+    let data = tempfile::tempdir().unwrap();
+    let dir = format!("--set=cluster.dir={}", data.path().display());
+    let (lab, ended) = outage().bug("no-catch-up").run_with(&[&FLAGS[..], &[&dir]].concat());
+    ended.expect_code(1);
+    assert!(replay(&lab, &[]).expect_code(4).stderr.contains("has other files than before the run"));
+    for node in ["A", "B", "C"] {
+        fs::remove_dir_all(data.path().join(node)).unwrap();
+    }
+    replay(&lab, &[]).expect_code(1);
+}
+
+#[test]
+#[ignore = "slow tier: needs namespaces"]
+fn a_program_that_was_edited_during_the_run_is_not_replayed() {
+    let script = tempfile::NamedTempFile::new().unwrap();
+    let lab = after(&format!(". {}", script.path().display())).lab();
+    let mut running = lab.start(&["--simulate"]);
+    running.until("it has begun", || lab.history().exists());
+    fs::write(script.path(), "# harmless\n").unwrap();
+    running.wait().expect_code(0);
+    assert!(replay(&lab, &[]).expect_code(4).stderr.contains("has changed"));
 }
 
 #[test]
@@ -165,7 +202,9 @@ fn a_hunt_ends_with_a_run_that_fails_every_time() {
         &[&FLAGS[..], &["--fail-fast", "--shrink-for=40s", "--jobs=1"]].concat(),
     )
     .wait();
-    let finding = ended.expect_code(1).json()["findings"][0].clone();
+    let summary = ended.expect_code(1).json();
+    let finding = &summary["findings"][0];
+    assert_eq!(summary["replayed"][0], finding["results"]);
     assert!(finding["needs"].as_str().is_some_and(|needs| needs.ends_with("in real time")), "{finding}");
     start(&lab, "replay", Path::new(finding["results"].as_str().unwrap()), &[]).wait().expect_code(1);
 }

@@ -13,6 +13,7 @@ pub struct Job {
     /// The whole environment.
     pub env: BTreeMap<String, String>,
     pub cwd: PathBuf,
+    pub umask: u32,
     pub seed: u64,
     /// Gets [`SCHEDULE`] and [`OUTPUT`]. Programs see it at `place`, so that its name cannot change what they do.
     pub folder: PathBuf,

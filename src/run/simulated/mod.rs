@@ -8,7 +8,7 @@ mod session;
 use std::fs;
 use std::io;
 use std::path::Path;
-use std::time::Duration;
+use std::time::{Duration, SystemTime};
 
 use nix::time::ClockId;
 
@@ -38,7 +38,7 @@ pub(super) fn perform(
     (workload, options, folder): (&Workload, &Options, &Folder),
     order: u64,
 ) -> io::Result<Outcome> {
-    let mut record = Record::new(workload, order)?;
+    let (mut record, started) = (Record::new(workload, order)?, SystemTime::now());
     let job = record.job(folder.root());
     let report = Session::start(&job)?.report(options);
     for entry in fs::read_dir(folder.nodes())?.flatten() {
@@ -70,9 +70,13 @@ pub(super) fn perform(
         let what = "simulated programs inherit only a few variables, such as PATH and HOME; `env` in [cluster] sets others";
         outcome.notes.push(what.to_owned());
     }
+    if workload.layout().of_nodes().any(|spec| spec.limits.memory.is_some()) {
+        let what = "computation takes no simulated time, so the limit on memory does not see what is freed before a node next waits";
+        outcome.notes.push(what.to_owned());
+    }
     // They run outside the simulation, but the stored verdict is theirs.
     let checkers = workload.checkers.iter().flat_map(|it| it.command.iter().map(|word| it.dir.join(word)));
     report.inputs.extend(checkers.map(|path| path.display().to_string()));
-    record.complete(began, &report, folder);
+    record.complete((began, started), &report, folder);
     record.write(folder.root()).map(|()| outcome)
 }

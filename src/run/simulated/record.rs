@@ -4,7 +4,9 @@ use std::collections::BTreeMap;
 use std::fs::{self, File};
 use std::io::{self, BufRead as _, BufReader};
 use std::path::{Path, PathBuf};
+use std::time::SystemTime;
 
+use procfs_core::FromRead as _;
 use serde::{Deserialize, Serialize};
 
 use crate::run::folder::Folder;
@@ -33,6 +35,7 @@ pub struct Record {
     place: PathBuf,
     seed: u64,
     user: u32,
+    umask: u32,
     /// The simulated monotonic clock at the start of the history.
     pub began_ns: u64,
     pub steps: u64,
@@ -40,6 +43,8 @@ pub struct Record {
     /// The [fingerprints](fingerprint) of the run's workload, and of the files that its processes have executed or read.
     workload: Option<String>,
     inputs: BTreeMap<String, String>,
+    /// The other folders to which its nodes write, each with its [`listing`] from before the run.
+    folders: BTreeMap<PathBuf, u32>,
 }
 
 impl Record {
@@ -49,6 +54,8 @@ impl Record {
         // The file of a search's trial has a random name, and will be gone. Nothing in it is relative.
         let file = if order == 0 { &workload.file } else { Path::new("trial.toml") };
         let argv = [&std::env::current_exe()?, Path::new("simulated"), Path::new("--"), &place, file];
+        let outside = workload.cluster.dir.iter().chain(&workload.cluster.shared);
+        let outside = outside.filter_map(|folder| std::path::absolute(folder).ok());
         Ok(Self {
             argv: argv.map(|word| word.display().to_string()).into(),
             env: VARIABLES
@@ -61,6 +68,11 @@ impl Record {
             // Programs that read JSON as floating-point numbers would change a longer one.
             seed: Rng::new(workload.seed, &format!("order/{order}")).below(1 << 53),
             user: nix::unistd::geteuid().as_raw(),
+            umask: procfs_core::process::Status::from_file("/proc/self/status")
+                .ok()
+                .and_then(|status| status.umask)
+                .unwrap_or(0o022),
+            folders: outside.map(|folder| (folder.clone(), listing(&folder))).collect(),
             place,
             ..Self::default()
         })
@@ -71,6 +83,7 @@ impl Record {
             argv: self.argv.clone(),
             env: self.env.clone(),
             cwd: self.cwd.clone(),
+            umask: self.umask,
             seed: self.seed,
             folder: folder.to_owned(),
             place: self.place.clone(),
@@ -81,12 +94,22 @@ impl Record {
         }
     }
 
-    pub fn complete(&mut self, began_ns: u64, report: &Report, folder: &Folder) {
+    /// `started`: a real time before the run.
+    pub fn complete(&mut self, (began_ns, started): (u64, SystemTime), report: &Report, folder: &Folder) {
         (self.began_ns, self.steps, self.hash) = (began_ns, report.steps, hash(report));
         self.workload = fingerprint(&folder.workload());
+        let as_read = |path: &Path| {
+            let (now, written) = (fingerprint(path)?, fs::metadata(path).ok()?.modified().ok()?);
+            // Which version the run has read is not known then. What it has written itself has a simulated time.
+            let is_edited = (started..SystemTime::now()).contains(&written);
+            Some(if is_edited { "changed during the run".to_owned() } else { now })
+        };
         // The system's settings change often and rarely matter. If they do, the replay diverges.
-        let inputs = report.inputs.iter().filter(|path| !path.starts_with("/etc/"));
-        self.inputs = inputs.filter_map(|path| Some((path.clone(), fingerprint(Path::new(path))?))).collect();
+        let is_input = |path: &Path| {
+            !path.starts_with("/etc") && self.folders.keys().all(|folder| !path.starts_with(folder))
+        };
+        let inputs = report.inputs.iter().filter(|path| is_input(Path::new(path)));
+        self.inputs = inputs.filter_map(|path| Some((path.clone(), as_read(Path::new(path))?))).collect();
     }
 
     pub fn write(&self, folder: &Path) -> io::Result<()> {
@@ -103,6 +126,11 @@ impl Record {
         let mut all = Vec::from_iter(
             self.workload.iter().map(|was| (folder.workload(), was)).chain(inputs).filter_map(change),
         );
+        // A replay would not only diverge, but overwrite what the run has left there.
+        let changed = self.folders.iter().filter(|(folder, was)| listing(folder) != **was);
+        all.extend(changed.map(|(folder, _)| {
+            format!("{}, to which the nodes write, has other files than before the run", folder.display())
+        }));
         all.extend(
             (!self.cwd.is_dir()).then(|| format!("{}, where it was started, is missing", self.cwd.display())),
         );
@@ -116,6 +144,17 @@ impl Record {
 
 pub fn hash(report: &Report) -> String {
     format!("{:016x}", report.hash)
+}
+
+/// A sum over the paths and lengths of all that is below `path`, but folders.
+fn listing(path: &Path) -> u32 {
+    let of_entry = |entry: fs::DirEntry| match entry.metadata() {
+        Ok(about) if about.is_dir() => listing(&entry.path()),
+        about => {
+            crc32fast::hash(format!("{:?} {:?}", entry.path(), about.map(|it| it.len()).ok()).as_bytes())
+        }
+    };
+    fs::read_dir(path).into_iter().flatten().flatten().map(of_entry).fold(0, u32::wrapping_add)
 }
 
 /// The length and the CRC-32 of a regular file.

@@ -97,7 +97,9 @@ impl Original {
         };
         let is_stopped = match &report.ending {
             Ending::Diverged(who) => {
-                return diverged(&format!("{who} made a call that the run does not have there"));
+                return diverged(&format!(
+                    "the step of {who} is not that of the run, though any program may have caused that"
+                ));
             }
             Ending::Refused(why) => return diverged(why),
             Ending::Exited if steps != record.steps => return diverged("it ended there"),

@@ -110,7 +110,9 @@ pub fn hunt(
     }
     let problem = trials.obstacle().map(str::to_owned).or(hunt.summary.problem.take());
     let evidence = hunt.summary.tried.evidence();
+    let runs = hunt.summary.findings.iter().filter_map(|finding| finding.results.clone());
     Ok(Summary {
+        replayed: runs.filter(|folder| trials.fails_again(folder, stop)).collect(),
         evidence,
         states: hunt.corpus.states(),
         interrupted: is_interrupted(),

@@ -129,6 +129,9 @@ pub struct Summary {
     pub seed: u64,
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub simulated: bool,
+    /// The folders of those runs of findings that a replay has repeated.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub replayed: Vec<PathBuf>,
     pub findings: Vec<Finding>,
     /// Findings of an earlier hunt whose workloads did not fail again.
     pub gone: Vec<Finding>,
@@ -179,8 +182,14 @@ impl Summary {
                     .iter()
                     .map(|folder| format!("  evidence: harness report {}", folder.display())),
             );
-            let replayable = finding.results.iter().filter(|_| self.simulated);
-            lines.extend(replayable.map(|folder| format!("  exactly:  harness replay {}", folder.display())));
+            if let Some(folder) = finding.results.as_ref().filter(|_| self.simulated) {
+                let does = if self.replayed.contains(folder) {
+                    ""
+                } else {
+                    "  (did not repeat the run, and says why)"
+                };
+                lines.push(format!("  exactly:  harness replay {}{does}", folder.display()));
+            }
             lines.push(String::new());
         }
         for Finding { kind, workload, .. } in &self.gone {

@@ -7,6 +7,7 @@ import ctypes
 import fcntl
 import multiprocessing
 import os
+import resource
 import select
 import signal
 import socket
@@ -144,6 +145,21 @@ def files():
         waited("flock", lambda: later(lambda: fcntl.flock(one, fcntl.LOCK_UN), lambda: fcntl.flock(other, fcntl.LOCK_EX)))
 
 
-for part in [timeouts_data_and_signals, long_transfers, terminal, lost_requests, timers, processes, files]:
+def held_back():
+    with socket.create_server(("127.0.0.1", 0)) as server, socket.create_connection(server.getsockname()) as one:
+        other = server.accept()[0]
+        other.settimeout(5)
+        one.send(b"x", socket.MSG_MORE)
+        print(other.recv(1))
+
+
+def cpu_time():
+    for used in [time.process_time, lambda: sum(os.times()[:2]), lambda: sum(resource.getrusage(resource.RUSAGE_SELF)[:2])]:
+        end = used() + SHORT
+        while used() < end:
+            pass
+
+
+for part in [timeouts_data_and_signals, long_transfers, terminal, lost_requests, timers, processes, files, held_back, cpu_time]:
     part()
 print("done")

@@ -7,7 +7,7 @@ use std::io;
 use libc::*;
 use tracer::ptrace::{Call, Filter, If, Tid};
 
-use super::clock::{self, EPOCH, MICRO, MILLI, NEVER, RETRY, SECOND, STEP};
+use super::clock::{self, EPOCH, MICRO, MILLI, NEVER, RETRY, SECOND};
 use super::files;
 use super::objects::Kind;
 use super::state::{Entry, Served, Simulation, Turn, Wait, Wakes, fail};
@@ -22,7 +22,7 @@ const STOPS: &[c_long] = &[
     SYS_rename, SYS_renameat, SYS_renameat2, SYS_mkdir, SYS_mkdirat, SYS_rmdir, SYS_unlink, SYS_unlinkat, SYS_link, SYS_linkat,
     SYS_stat, SYS_lstat, SYS_fstat, SYS_newfstatat, SYS_statx, SYS_access,
     SYS_nanosleep, SYS_clock_nanosleep, SYS_sched_yield, SYS_clock_gettime, SYS_gettimeofday, SYS_time,
-     SYS_timerfd_settime, SYS_timerfd_gettime, SYS_timer_settime, SYS_timer_gettime, SYS_timer_delete,
+    SYS_timerfd_settime, SYS_timerfd_gettime, SYS_timer_settime, SYS_timer_gettime, SYS_timer_delete,
     SYS_setitimer, SYS_getitimer, SYS_alarm,
     SYS_getrusage, SYS_times, SYS_sysinfo, SYS_getrandom, SYS_sched_getaffinity, SYS_getcpu,
     SYS_wait4, SYS_waitid, SYS_pause, SYS_rt_sigsuspend, SYS_rt_sigtimedwait, SYS_ptrace,
@@ -34,6 +34,8 @@ const STOPS: &[c_long] = &[
 /// futex_requeue.
 const MISSING: &[c_long] = &[SYS_rseq, SYS_futex_waitv, 454, 455, 456];
 
+/// The unit of times(2).
+const TICK: u64 = 10 * MILLI;
 /// The most random bytes of one call.
 const MOST_RANDOM: u64 = 32 << 20;
 
@@ -151,7 +153,7 @@ impl Simulation<'_> {
             SYS_clock_nanosleep if b as c_int & TIMER_ABSTIME == 0 => self.sleep(tid, after(c), d),
             SYS_clock_nanosleep => self.sleep(tid, clock::read_deadline(tid, c, a as c_int), 0),
             SYS_clock_gettime => {
-                let time = clock::base(a as c_int).map_or(self.process(tid)?.steps * STEP, |base| base + now);
+                let time = clock::base(a as c_int).map_or(self.process(tid)?.cpu_time, |base| base + now);
                 store(b, &clock::parts(time, 1), 0)
             }
             SYS_gettimeofday => store(b, &[0], 0).and(store(a, &clock::parts(EPOCH + now, MICRO), 0)),
@@ -159,8 +161,13 @@ impl Simulation<'_> {
             SYS_timerfd_settime | SYS_timerfd_gettime | SYS_timer_settime | SYS_timer_gettime
             | SYS_timer_delete | SYS_setitimer | SYS_getitimer | SYS_alarm => self.timer(call),
 
-            SYS_getrusage => store(b, &[0; size_of::<rusage>() / 8], 0),
-            SYS_times => store(a, &[0; 4], now / (10 * MILLI)),
+            SYS_getrusage => {
+                let mut usage = [0; size_of::<rusage>() / 8];
+                let used = if a as c_int == RUSAGE_CHILDREN { 0 } else { self.process(tid)?.cpu_time };
+                usage[..2].copy_from_slice(&clock::parts(used, MICRO));
+                store(b, &usage, 0)
+            }
+            SYS_times => store(a, &[self.process(tid)?.cpu_time / TICK, 0, 0, 0], now / TICK),
             SYS_sysinfo => {
                 store(a, &[now / SECOND, 0, 0, 0, files::MEMORY, files::MEMORY, 0, 0, 0, 0, 1, 0, 0, 1], 0)
             }

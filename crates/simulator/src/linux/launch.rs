@@ -106,6 +106,7 @@ fn start_first(job: &Job) -> io::Result<Tid> {
     let (program, arguments) = job.argv.split_first().ok_or(io::ErrorKind::InvalidInput)?;
     let (mut command, output) = (Command::new(program), File::create(job.place.join(OUTPUT))?);
     command.args(arguments).env_clear().envs(&job.env).current_dir(&job.cwd);
+    nix::sys::stat::umask(nix::sys::stat::Mode::from_bits_truncate(job.umask));
     command.stdin(Stdio::null()).stdout(output.try_clone()?).stderr(output);
     // The simulator has this too, and so must not read a clock: to switch it for each stop is slow in a virtual machine.
     // SAFETY: all arguments are numbers.

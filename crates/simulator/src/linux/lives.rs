@@ -34,7 +34,16 @@ impl Simulation<'_> {
             let ids = field(&text(tid, "status"), "NSpid:").split('\t').flat_map(str::parse).collect();
             self.processes.insert(
                 tid,
-                Process { ids, parent, holds_parent: false, clock, rng, steps: 0, denied_at: None },
+                Process {
+                    ids,
+                    parent,
+                    holds_parent: false,
+                    clock,
+                    rng,
+                    steps: 0,
+                    cpu_time: 0,
+                    denied_at: None,
+                },
             );
             process = tid;
         }

@@ -10,6 +10,7 @@ mod launch;
 mod lives;
 mod nested;
 mod objects;
+mod polling;
 mod polls;
 mod schedule;
 mod scheduler;

@@ -1,6 +1,6 @@
 //! The objects of the kernel that the simulator keeps in its place, or looks at.
 
-use std::collections::VecDeque;
+use std::collections::{BTreeSet, VecDeque};
 use std::fs::File;
 
 use libc::c_int;
@@ -22,6 +22,24 @@ pub enum Kind {
     /// A pseudo-terminal with its number, and its other end.
     Terminal(u32),
     Master,
+}
+
+/// What a thread has done since it has last waited.
+#[derive(Default)]
+pub struct Streak {
+    pub steps: u64,
+    /// Its calls since its last step.
+    pub free: u64,
+    pub subjects: BTreeSet<Subject>,
+}
+
+/// What a call works on.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+pub enum Subject {
+    NewData,
+    Path(Vec<u8>),
+    /// An inode, and a position in it.
+    Place(u64, u64),
 }
 
 /// A thread that waits for a futex.

@@ -3,7 +3,8 @@
 use tracer::ptrace::Tid;
 
 use super::calls::{self, Origin};
-use super::clock::{MICRO, MILLI, STEP};
+use super::clock::{MICRO, STEP};
+use super::objects::Streak;
 use super::state::{Entry, Halt, Served, Simulation, Thread, Turn, Wait, Wakes};
 use super::stops::Stop;
 use super::{nested, polls};
@@ -18,22 +19,8 @@ const LONGEST_STALL: u64 = 300 * MICRO;
 const SLACK: u64 = 50 * MICRO;
 /// While some threads are ready, the waits of the others are looked at after so many turns.
 const LOOK_EVERY: u64 = 4;
-/// A thread that makes so many steps without a wait is probably polling. It then sleeps for a millisecond now and then, or simulated
-/// time would pass far more slowly than real time.
-const RESTLESS: u64 = 2000;
-const REST_EVERY: u64 = 32;
-/// The same for calls that are no steps, as when it polls a file.
-const MOST_FREE_CALLS: u64 = 50_000;
 
 impl Thread {
-    /// Counts a stop, and returns for how long the thread has to sleep.
-    fn rest(&mut self, is_step: bool) -> u64 {
-        let (steps, free) = &mut self.streak;
-        (*steps, *free) = if is_step { (*steps + 1, 0) } else { (*steps, *free + 1) };
-        let excess = if is_step { steps.checked_sub(RESTLESS) } else { free.checked_sub(MOST_FREE_CALLS) };
-        if excess.is_some_and(|excess| excess.is_multiple_of(REST_EVERY)) { MILLI } else { 0 }
-    }
-
     fn is_ready(&self) -> bool {
         self.wait.is_none() && !self.is_paused && !self.is_dying
     }
@@ -134,11 +121,10 @@ impl Simulation<'_> {
                 Stop::Exec => self.on_exec(tid)?,
                 Stop::Signal(signal) => {
                     let is_real = signal != libc::SIGSEGV || self.read_cycles(tid).is_none();
-                    let (now, thread) = (self.now, self.thread(tid)?);
+                    let (now, rest) = (self.now, self.rest(tid, None, false)?);
+                    let thread = self.thread(tid)?;
                     thread.signal = if is_real { signal } else { 0 };
-                    thread.wait = Some(thread.rest(false))
-                        .filter(|rest| *rest > 0)
-                        .map(|rest| Wait::new(now + rest, Wakes::Nothing));
+                    thread.wait = (rest > 0).then(|| Wait::new(now + rest, Wakes::Nothing));
                 }
                 Stop::Boundary | Stop::Interrupted => {}
             }
@@ -155,7 +141,9 @@ impl Simulation<'_> {
         let mut entry =
             Entry { call, began: self.now, is_for_tracer, has_waited: false, moved: 0, descriptor: None };
         let is_step = self.is_step(&mut entry);
-        let mut delay = calls::duration(&call) + self.thread(tid)?.rest(is_step);
+        let rest = self.rest(tid, Some(&call), is_step)?;
+        self.process(tid)?.cpu_time += rest + if is_step { STEP } else { 0 };
+        let mut delay = calls::duration(&call) + rest;
         let mut goes_on = delay == 0;
         if is_step {
             self.now += STEP;
@@ -173,6 +161,7 @@ impl Simulation<'_> {
         let wait = (delay > 0).then(|| Wait::new(self.now + delay, Wakes::Nothing));
         let thread = self.thread(tid)?;
         (thread.entry, thread.wait) = (Some(entry), wait);
+        thread.since_call.take_if(|_| call.number != libc::SYS_sched_yield);
         Ok(goes_on)
     }
 
@@ -188,7 +177,7 @@ impl Simulation<'_> {
         match served {
             Served::Wait(wait) => {
                 thread.entry = Some(Entry { has_waited: true, descriptor: None, ..entry });
-                (thread.wait, thread.streak) = (Some(wait), (0, 0));
+                (thread.wait, thread.streak) = (Some(wait), Streak::default());
                 return Ok(());
             }
             Served::Return(result) => tid.skip(result),

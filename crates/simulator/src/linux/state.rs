@@ -11,7 +11,7 @@ use libc::{c_int, c_short};
 use tracer::ptrace::{Call, Tid};
 
 use super::clock::{self, Page, SECOND};
-use super::objects::{Backlog, Descriptor, Timer, Waiter};
+use super::objects::{Backlog, Descriptor, Streak, Timer, Waiter};
 use super::schedule::Schedule;
 use super::sockets::Sockets;
 use crate::job::{Ending, Job};
@@ -56,7 +56,9 @@ pub struct Process {
     pub clock: Option<Rc<Page>>,
     pub rng: Rng,
     pub steps: u64,
-    /// After which of them it was denied io_uring.
+    /// What it is told of its CPU time: that of its steps and its polling.
+    pub cpu_time: u64,
+    /// After which step it was denied io_uring.
     pub denied_at: Option<u64>,
 }
 
@@ -75,8 +77,11 @@ pub struct Thread {
     /// The signal that it receives when it goes on, or 0.
     pub signal: c_int,
     pub is_dying: bool,
-    /// Its steps since it has last waited, and its calls since its last step.
-    pub streak: (u64, u64),
+    pub streak: Streak,
+    /// Its real CPU time and the simulated time when the [watchdog](super::stops) began to time it. The second is set back by each call
+    /// that does more than yield.
+    pub since: Option<(u64, u64)>,
+    pub since_call: Option<(u64, u64)>,
     pub tracer: Option<Tid>,
     /// Whether that wants to see the return of its call.
     pub is_watched: bool,

@@ -7,6 +7,7 @@ use nix::errno::Errno;
 use nix::sys::signal::{SaFlags, SigAction, SigHandler, SigSet, Signal, sigaction};
 use tracer::ptrace::{Call, Tid};
 
+use super::clock::SECOND;
 use super::signals::Signals;
 use super::state::{Halt, Simulation, Turn, text};
 
@@ -15,6 +16,10 @@ const TICKS_A_SECOND: u64 = 4;
 const LONGEST_SLEEP: u64 = 2;
 /// The CPU seconds without a call after which a thread counts as spinning.
 const LONGEST_COMPUTATION: u64 = 4;
+/// The same for one that does make calls. It may be a compiler, which comes to an end.
+const LONGEST_WORK: u64 = 20;
+/// Neither counts if the simulated clock has kept up with this share of its CPU time.
+const SLOWEST: u64 = 20;
 /// A process that fails because of a call makes fewer steps after it, to print its error.
 const LAST_WORDS: u64 = 32;
 /// The results by which the kernel says that a call was interrupted and may be repeated (linux/errno.h).
@@ -68,7 +73,7 @@ pub fn activity(tid: Tid) -> (char, u64) {
 
 impl Simulation<'_> {
     pub fn next_stop(&mut self, tid: Tid) -> Turn<Stop> {
-        let (mut slept, mut first) = (0, None);
+        let mut slept = 0;
         let status = loop {
             match wait(tid, 0) {
                 Ok((_, status)) => break status,
@@ -85,15 +90,7 @@ impl Simulation<'_> {
                     &format!("waits in a way that is not simulated (system call {number}, {place})"),
                 );
             }
-            // The first program is known not to spin, and may have much to compute.
-            if used.saturating_sub(*first.get_or_insert(used)) > 100 * LONGEST_COMPUTATION
-                && !self.is_of_first(tid)
-            {
-                return self.refuse(tid, &format!(
-                    "has computed for {LONGEST_COMPUTATION} s without input, output or a wait. Threads switch only at such system \
-                     calls, so a loop that spins until another thread does something never ends"
-                ));
-            }
+            self.refuse_if_busy(tid, used)?;
         };
         if !libc::WIFSTOPPED(status) || status >> 16 == libc::PTRACE_EVENT_EXIT {
             let process = self.process(tid)?;
@@ -113,6 +110,31 @@ impl Simulation<'_> {
             (0, signal) => Stop::Signal(signal),
             (event, _) => Stop::Birth { holds_parent: event == libc::PTRACE_EVENT_VFORK },
         })
+    }
+
+    /// Computation takes no simulated time, so a thread that does little else would keep the run from ending. `used`: its CPU time.
+    fn refuse_if_busy(&mut self, tid: Tid, used: u64) -> Turn<()> {
+        let (now, is_of_first) = (self.now, self.is_of_first(tid));
+        // The first program is known not to spin, and may have much to compute.
+        let Some(thread) = self.threads.get_mut(&tid).filter(|_| !is_of_first) else { return Ok(()) };
+        let lags = |since: &mut Option<(u64, u64)>, seconds: u64| {
+            since.get_or_insert((used, now));
+            let ended = since.take_if(|(before, _)| used.saturating_sub(*before) > 100 * seconds);
+            ended.is_some_and(|(_, then)| now - then < seconds * SECOND / SLOWEST)
+        };
+        let does = if lags(&mut thread.since_call, LONGEST_COMPUTATION) {
+            format!(
+                "has computed for {LONGEST_COMPUTATION} s without input, output or a wait. Threads switch only at such system calls, so \
+                 a loop that spins until another thread does something never ends"
+            )
+        } else if lags(&mut thread.since, LONGEST_WORK) {
+            format!(
+                "has computed for {LONGEST_WORK} s, which takes no simulated time, so the run hardly advances"
+            )
+        } else {
+            return Ok(());
+        };
+        self.refuse(tid, &does)
     }
 
     /// Lets a thread go on until such a stop, before which it must have no code of its own to run.

@@ -83,14 +83,23 @@ impl Simulation<'_> {
             self.sockets.choose_port(&file);
         }
         let has = |flag| flags.is_some_and(|flags| flags & flag != 0);
-        if has(libc::MSG_DONTWAIT) || !is_blocking(&file) || number == libc::SYS_read && length == 0 {
-            return Ok(Served::Run);
-        }
+        let held_back = (events == POLLOUT && has(libc::MSG_MORE)).then(|| file.try_clone().ok()).flatten();
         let is_whole = events == POLLOUT
             || has(libc::MSG_WAITALL)
                 && !has(libc::MSG_PEEK)
                 && SockRef::from(&file).r#type().is_ok_and(|it| it == socket2::Type::STREAM);
-        self.transfer_or_wait(entry, (file, events), is_whole)
+        let never_waits =
+            has(libc::MSG_DONTWAIT) || !is_blocking(&file) || number == libc::SYS_read && length == 0;
+        let mut served =
+            if never_waits { Served::Run } else { self.transfer_or_wait(entry, (file, events), is_whole)? };
+        if let Some(socket) = held_back {
+            if matches!(served, Served::Run) {
+                served = self.complete(tid).map(|_| Served::Done)?;
+            }
+            // TCP would send the rest by a real timer. Other protocols have no such option.
+            let _ = super::sockets::set(&socket, libc::IPPROTO_TCP, libc::TCP_CORK, 0);
+        }
+        Ok(served)
     }
 
     /// `is_whole`: the call returns only when it has transferred all its bytes.

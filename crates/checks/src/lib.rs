@@ -94,7 +94,7 @@ impl CheckMode {
 }
 
 /// One violation and a minimal set of operations that proves it.
-#[derive(Clone, Debug, PartialEq, serde::Serialize)]
+#[derive(Clone, Debug, Default, PartialEq, serde::Serialize)]
 pub struct Violation {
     /// Stable name: `diverged`, `lost-update`, `wrong-tie-winner` …
     pub kind: &'static str,
@@ -117,6 +117,13 @@ pub struct Violation {
     /// Present if it was found in operations alone, where no results folder has the operations to look up.
     #[serde(flatten)]
     pub details: Option<Box<ProofDetails>>,
+}
+
+impl Violation {
+    /// One that has nothing but its story.
+    pub(crate) fn new(kind: &'static str, story: String) -> Self {
+        Violation { kind, story, ..Violation::default() }
+    }
 }
 
 /// What a check of operations knows of a proof besides its operations.

@@ -39,10 +39,7 @@ pub fn why_timestamp_too_low(facts: &Facts, write: WriteId, seen: Witness) -> Ca
     let node = facts.node_name(write.node);
     let (Some(mine), Some(above)) = (write.stamp, facts.stamp(seen)) else { return Cause::none() };
     let (mine, above, own) = (mine.ts, above.ts, facts.origins.name(above.origin) == node);
-    let made = match seen {
-        Witness::Write(id) => Some(id),
-        Witness::Observation(id) => facts.observation(id).writer,
-    };
+    let made = facts.writer_of(seen);
     // Versions made before a restart may have been read from disk, so they prove no message since then.
     let this_life = made
         .is_some_and(|made| facts.same_life(write.node, facts.write(made).op.invoked_ns, write.acked_ns()));

@@ -130,20 +130,15 @@ fn why_absent(facts: &Facts, write: WriteId, node: NodeId) -> Cause {
         // Peers may rightly refuse the timestamps of a clock that never advances.
         return none_from_others.and(clock_never_advances(facts, own.node)).and(how_sent);
     }
-    Cause::none()
-        .or(|| {
-            let taken = taken.filter(|_| !facts.disk || emptied.is_none());
-            Cause::of(taken.and_then(|taken| was_out(facts, node, taken)), |out| {
-                format!("{name} was {out} when {from} took {what}, and {}.", unseen("that write"))
-            })
-        })
-        .or(after_restart)
-        .or(|| {
-            Cause::of(soon, |(life, after_ns)| {
-                describe_end(facts, own, life, after_ns, "had sent that write to no other node")
-            })
-        })
-        .and(how_sent)
+    let taken = taken.filter(|_| !facts.disk || emptied.is_none());
+    Cause::of(taken.and_then(|taken| was_out(facts, node, taken)), |out| {
+        format!("{name} was {out} when {from} took {what}, and {}.", unseen("that write"))
+    })
+    .or(after_restart)
+    .or_of(soon, |(life, after_ns)| {
+        describe_end(facts, own, life, after_ns, "had sent that write to no other node")
+    })
+    .and(how_sent)
 }
 
 /// If a node acknowledged a write before another node had it, though W > 1 nodes must hold it by then. `read_ns`: when a
@@ -301,33 +296,29 @@ pub fn why_less(facts: &Facts, before: Witness, after: ObservationId) -> Cause {
         .or(|| one_version(facts, state, observation))
         .or(|| outranked(facts, before, observation))
         .or(|| write.map_or_else(returned, from_links))
-        .or(|| {
-            Cause::of(restarted, |when| {
-                format!("Between having {what} and answering without it, {name} was restarted {when}.")
-            })
+        .or_of(restarted, |when| {
+            format!("Between having {what} and answering without it, {name} was restarted {when}.")
         });
     if let Some(delete) = state.writer.map(|writer| facts.write(writer)).filter(|write| write.deletes()) {
         let is_ignored = delete.node != node && !replicates_deletes(facts, delete.node);
         return known.and(if is_ignored { keeps_deleted(facts, delete.node, node) } else { Cause::none() });
     }
     known
-        .or(|| {
-            Cause::of(again, |id| {
-                let (when, from) =
-                    (at(facts.observation(id).answered_ns()), facts.node_name(facts.node_of(before)));
-                let gap = duration(observation.answered_ns().saturating_sub(had_ns));
-                // The arrival time is unknown if the node was not read in between.
-                let next = later.iter().min_by_key(|id| facts.observation(**id).asked_ns());
-                let next = if next == Some(&id) { " the next time that it was asked," } else { "" };
-                match before_that {
-                    true => format!("{name} had not lost {what}, and showed it again at {when}."),
-                    false => {
-                        format!(
-                            "{name} answered without {what} {gap} after {from} had acknowledged it, and showed it{next} at {when}."
-                        )
-                    }
+        .or_of(again, |id| {
+            let (when, from) =
+                (at(facts.observation(id).answered_ns()), facts.node_name(facts.node_of(before)));
+            let gap = duration(observation.answered_ns().saturating_sub(had_ns));
+            // The arrival time is unknown if the node was not read in between.
+            let next = later.iter().min_by_key(|id| facts.observation(**id).asked_ns());
+            let next = if next == Some(&id) { " the next time that it was asked," } else { "" };
+            match before_that {
+                true => format!("{name} had not lost {what}, and showed it again at {when}."),
+                false => {
+                    format!(
+                        "{name} answered without {what} {gap} after {from} had acknowledged it, and showed it{next} at {when}."
+                    )
                 }
-            })
+            }
         })
         .or(|| if at_node && is_comparable { shows_own_late(facts, node) } else { Cause::none() })
         .or(|| if at_node { replaces_newer(facts, node, state.key) } else { Cause::none() })

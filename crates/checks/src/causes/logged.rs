@@ -149,10 +149,7 @@ fn concerned<'h>(history: &'h History, violation: &Violation) -> Vec<&'h Op> {
 fn during_operations<'h>(history: &'h History, violation: &Violation) -> Option<&'h Logged> {
     let ops = concerned(history, violation);
     let find = |took_part: &dyn Fn(&Op, &str) -> bool| {
-        let mut errors = ops
-            .iter()
-            .filter_map(|op| first(history, |name| took_part(op, name), op.invoked_ns, until_ns(op)));
-        errors.next()
+        ops.iter().find_map(|op| first(history, |name| took_part(op, name), op.invoked_ns, until_ns(op)))
     };
     find(&|_, name| is_at_fault(violation, name))
         .or_else(|| find(&|op, name| op.node.as_deref() == Some(name)))

@@ -75,6 +75,11 @@ impl Cause {
         }
     }
 
+    /// `self`, or `text` of the fact if `self` is empty and there is one.
+    pub fn or_of<T>(self, fact: Option<T>, text: impl FnOnce(T) -> String) -> Self {
+        self.or(|| Cause::of(fact, text))
+    }
+
     /// `self`, or `text` if `self` is empty and the condition holds.
     pub fn or_when(self, holds: bool, text: impl FnOnce() -> String) -> Self {
         self.or(|| Cause::when(holds, text))

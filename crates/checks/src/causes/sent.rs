@@ -207,8 +207,7 @@ pub fn sent_less<'v>(
 
 /// If a node had sent others the writes that it took, but none of those since some time before `op`.
 pub fn stopped_sending(history: &History, op: &Op) -> Cause {
-    let all = history.all_sent();
-    let Some((all, node)) = all.zip(op.node.as_deref()) else { return Cause::none() };
+    let Some((all, node)) = history.all_sent().zip(op.node.as_deref()) else { return Cause::none() };
     let own = || history.ops.iter().filter(|op| op.node.as_deref() == Some(node) && op.writes());
     // Includes unacknowledged writes.
     let is_sent = |op: &&Op| all.first_from(&op.value, node).is_some();
@@ -231,8 +230,7 @@ pub fn stopped_sending(history: &History, op: &Op) -> Cause {
 /// If a node acknowledged an operation before any other node had responded. Relevant only if several copies are required by
 /// then. `read_ns`: start of the read, if any, that should have found another copy.
 pub fn acknowledged_alone(history: &History, op: &Op, read_ns: Option<u64>) -> Cause {
-    let how = early_acknowledgement(history, op, read_ns);
-    Cause::of(how, |how| how)
+    Cause::of(early_acknowledgement(history, op, read_ns), |how| how)
 }
 
 fn early_acknowledgement(history: &History, op: &Op, read_ns: Option<u64>) -> Option<String> {
@@ -371,11 +369,8 @@ pub fn first_since<'h>(
     since_ns: u64,
 ) -> Option<(&'h SentWrite, u64)> {
     let all = history.all_sent()?;
-    let came = all
-        .of(value)
-        .iter()
-        .filter(|sent| &*sent.to == node)
-        .filter_map(|sent| Some((sent, came_ns(history, sent)?)));
+    let to_node = all.of(value).iter().filter(|sent| &*sent.to == node);
+    let came = to_node.filter_map(|sent| Some((sent, came_ns(history, sent)?)));
     let first = came.filter(|(_, came_ns)| *came_ns > since_ns).min_by_key(|(_, came_ns)| *came_ns)?;
     // Another node may have sent it before, in a message that was not recorded.
     (first.0.time <= recorded_until(all, value, node)).then_some(first)
@@ -388,9 +383,7 @@ pub fn never_came_between(
     node: &str,
     (from_ns, to_ns): (u64, u64),
 ) -> bool {
-    let Some(all) = history.all_sent() else {
-        return false;
-    };
+    let Some(all) = history.all_sent() else { return false };
     let came = |sent: &SentWrite| {
         let came_ns = all.earliest_arrival(sent);
         &*sent.to == node
@@ -447,8 +440,7 @@ pub fn last_arrived<'h>(history: &'h History, value: &Value, node: &str) -> Opti
 
 /// Whether every message that brought `value` to `node` is recorded.
 pub fn lists_all(history: &History, value: &Value, node: &str) -> bool {
-    let all = history.all_sent();
-    all.is_some_and(|all| all.brought(value, node).len() < MAX_REPEATS)
+    history.all_sent().is_some_and(|all| all.brought(value, node).len() < MAX_REPEATS)
 }
 
 /// If one node sent `node` a message repeatedly, and hardly any of `others` (delivered once) as often.

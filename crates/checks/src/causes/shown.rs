@@ -42,10 +42,7 @@ impl ShownState {
     }
 
     pub fn of(facts: &Facts, witness: Witness) -> Self {
-        let writer = match witness {
-            Witness::Write(id) => Some(id),
-            Witness::Observation(id) => facts.observation(id).writer,
-        };
+        let writer = facts.writer_of(witness);
         ShownState { key: facts.key_of(witness), writer, stamp: facts.stamp(witness) }
     }
 

@@ -104,7 +104,7 @@ struct TieCounts {
 
 impl Ties {
     pub fn new(facts: &Facts, finals: &Finals) -> Self {
-        let mut ties = Ties::default();
+        let mut ties = Ties { relabelled: relabelled(facts).next().is_some(), ..Ties::default() };
         for key in facts.keys.all().filter(|key| !finals.busy(*key)) {
             let Some(id) = finals.greatest_owed(facts, key) else { continue };
             let write = facts.write(id);
@@ -126,7 +126,6 @@ impl Ties {
                 }
             }
         }
-        ties.relabelled = relabelled(facts).next().is_some();
         ties
     }
 
@@ -139,10 +138,7 @@ impl Ties {
     pub fn decided_wrongly(&self, facts: &Facts, winner: WriteId, node: NodeId) -> bool {
         let tally = self.of.get(&node).copied().unwrap_or_default();
         let only_ties = tally.ties_lost >= MIN_TIES && tally.others_lost == 0 && tally.arrived >= MIN_ARRIVED;
-        let never_sent = || {
-            let write = facts.write(winner);
-            facts.history.never_sent(&write.op.value, facts.node_name(node))
-        };
+        let never_sent = || facts.history.never_sent(&facts.write(winner).op.value, facts.node_name(node));
         !self.relabelled
             && facts.stamp(Witness::Write(winner)).is_some()
             && (had(facts, winner, node) || (only_ties && !never_sent()))

@@ -4,9 +4,9 @@
 //!
 //! **Soundness.** By definition. The harness records no more once it begins to end the nodes, as they see each other being killed.
 
-use crate::causes::Cause;
+use crate::findings::conclusion;
 use crate::findings::text::{at, list};
-use crate::{Check, CheckMode, CheckResult, MAX_VIOLATIONS, Run, Verdict, Violation, counts};
+use crate::{Check, CheckMode, CheckResult, MAX_VIOLATIONS, Run, Violation, counts};
 use histories::history::assertion::{Assertions, Gap, Kind, Sighting, Unread};
 use histories::history::hash::{FastMap, FastSet};
 
@@ -57,8 +57,7 @@ fn check(run: &Run) -> CheckResult {
     // An `unreachable` is never evaluated while it holds, so it is enough that it is known.
     let could_fail = evaluated.iter().any(|(kind, _)| kind.can_fail())
         || sightings.iter().any(|sighting| sighting.kind == Kind::Unreachable);
-    let reason = match gaps.first() {
-        _ if !failed.is_empty() => None,
+    let unknown = match gaps.first() {
         Some(gap) => Some(unread(gap)),
         None if sightings.is_empty() => Some(
             "no node reported an assertion; that takes one of Antithesis's SDKs in the program that `command` starts".to_owned(),
@@ -68,22 +67,8 @@ fn check(run: &Run) -> CheckResult {
         }
         None => None,
     };
-    CheckResult {
-        verdict: match () {
-            () if !failed.is_empty() => Verdict::Invalid,
-            () if reason.is_some() => Verdict::Unknown,
-            () => Verdict::Valid,
-        },
-        reason,
-        evidence,
-        violations: failed
-            .iter()
-            .take(MAX_VIOLATIONS)
-            .map(|(first, nodes)| violation(run, first, nodes))
-            .collect(),
-        violations_total: failed.len() as u64,
-        ..CheckResult::unknown("")
-    }
+    let listed = failed.iter().take(MAX_VIOLATIONS).map(|(first, nodes)| violation(run, first, nodes));
+    conclusion(listed.collect(), failed.len() as u64, evidence, unknown)
 }
 
 fn violation(run: &Run, first: &Sighting, nodes: &[&str]) -> Violation {
@@ -104,15 +89,10 @@ fn violation(run: &Run, first: &Sighting, nodes: &[&str]) -> Violation {
     }
     let after_ns = first.after_ms.map_or(*seen_ns, |ms| ms.saturating_mul(1_000_000).min(*seen_ns));
     Violation {
-        kind,
         key: Some(message.clone()),
         nodes: nodes.iter().map(|node| (*node).to_owned()).collect(),
-        story: story.replace(['\n', '\r'], " ") + ".",
-        cause: Cause::none(),
-        ops: Vec::new(),
         faults: run.history.faults_during(after_ns, *seen_ns),
-        diagram: None,
-        details: None,
+        ..Violation::new(kind, story.replace(['\n', '\r'], " ") + ".")
     }
 }
 

@@ -20,7 +20,8 @@ use serde_json::{Map, Value as Json, json};
 
 use crate::counts;
 use crate::facts::outages::{Outages, main_phase};
-use crate::{Check, CheckMode, CheckResult, Measures, Run, Sight, Verdict};
+use crate::findings::conclusion;
+use crate::{Check, CheckMode, CheckResult, Measures, Run, Sight};
 use histories::history::hash::FastMap;
 use histories::history::{Fault, History, Op, Outcome};
 
@@ -78,22 +79,13 @@ pub static AVAILABILITY: Check = Check {
         });
         stats.insert("nodes_out".into(), by_out.collect::<Vec<_>>().into());
         stats.insert("recovery".into(), recovery(run, &faults).into());
-        CheckResult {
-            verdict: if load.is_empty() { Verdict::Unknown } else { Verdict::Valid },
-            reason: load.is_empty().then(|| {
-                format!(
-                    "no client asked anything in the main phase; {} says how long it lasts",
-                    run.setup.duration()
-                )
-            }),
-            evidence: counts([
-                ("ok", total(Outcome::Ok)),
-                ("fail", total(Outcome::Fail)),
-                ("info", total(Outcome::Info)),
-            ]),
-            stats,
-            ..CheckResult::unknown("")
-        }
+        let unknown = load.is_empty().then(|| {
+            let duration = run.setup.duration();
+            format!("no client asked anything in the main phase; {duration} says how long it lasts")
+        });
+        let [ok, fail, info] = [Outcome::Ok, Outcome::Fail, Outcome::Info].map(total);
+        let evidence = counts([("ok", ok), ("fail", fail), ("info", info)]);
+        CheckResult { stats, ..conclusion(Vec::new(), 0, evidence, unknown) }
     },
     ..Check::OF_ANY_LOAD
 };
@@ -104,11 +96,8 @@ fn recovery(run: &Run, faults: &[&Fault]) -> Vec<Json> {
     let history = run.history;
     let mut answers: FastMap<&str, Vec<(u64, u64)>> = FastMap::default();
     // A line can be written to a process that does not read yet, so the answers of a chat are what it delivers.
-    for op in history
-        .ops
-        .iter()
-        .filter(|op| op.is_load() && op.is_ok() && loads::spec_in(run.load, &op.f).is_answered)
-    {
+    let is_answer = |op: &&Op| op.is_load() && op.is_ok() && loads::spec_in(run.load, &op.f).is_answered;
+    for op in history.ops.iter().filter(is_answer) {
         if let Some(node) = &op.node {
             answers.entry(node).or_default().push((op.invoked_ns, op.end_ns()));
         }
@@ -133,16 +122,13 @@ fn recovery(run: &Run, faults: &[&Fault]) -> Vec<Json> {
         for node in nodes {
             let answers = answers.get(&**node).map_or(&[][..], |answers| answers);
             let next = answers.partition_point(|(invoked_ns, _)| *invoked_ns < ended_ns);
-            if answers.get(next).is_none() && !had_to_serve(run, node, ended_ns) {
-                continue;
-            }
-            if answers
-                .get(next)
-                .is_some_and(|(_, returned_ns)| served_once_elected(history, node, ended_ns, *returned_ns))
-            {
-                continue;
-            }
-            let ms = answers.get(next).map(|(_, returned_ns)| (returned_ns - ended_ns) as f64 / 1e6);
+            let ms = match answers.get(next) {
+                None if !had_to_serve(run, node, ended_ns) => continue,
+                Some((_, returned_ns)) if served_once_elected(history, node, ended_ns, *returned_ns) => {
+                    continue;
+                }
+                first => first.map(|(_, returned_ns)| (returned_ns - ended_ns) as f64 / 1e6),
+            };
             rows.push(json!({"fault": fault.label, "node": **node, "ms": ms}));
         }
     }

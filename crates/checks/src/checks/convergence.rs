@@ -390,15 +390,12 @@ impl Finding for ConvergenceViolation {
         match self {
             Self::Diverged(diverged) => diverged.to_violation(facts),
             Self::Phantom(id, phantom, _) => Violation {
-                kind,
                 key,
                 nodes: vec![facts.node_name(facts.observation(*id).node).into()],
-                story: phantom.story(facts, *id),
                 cause: phantom.cause(facts, *id),
                 ops: phantom.proof(facts, *id),
                 faults: phantom.faults(facts, *id),
-                diagram: None,
-                details: None,
+                ..Violation::new(kind, phantom.story(facts, *id))
             },
             Self::NoAnswer(node) => no_answer(facts, *node),
             Self::Late(late) => late.to_violation(facts),
@@ -419,17 +416,11 @@ impl LateAgreement {
             ),
         };
         Violation {
-            kind: "late",
-            key: None,
-            nodes: Vec::new(),
-            story,
             cause: Cause::when(self.agreed && self.has_all, || {
                 "Nothing is lost: what was missing came too late.".to_owned()
             }),
             ops: self.ops.clone(),
-            faults: Vec::new(),
-            diagram: None,
-            details: None,
+            ..Violation::new("late", story)
         }
     }
 }
@@ -449,16 +440,12 @@ fn no_answer(facts: &Facts, node: NodeId) -> Violation {
             let error = tried.and_then(|op| op.error.as_deref());
             Cause::of(error, |error| format!("The last request to {name} ended with: {error}."))
         });
+    let story = format!("{name} did not show its state after all faults had been lifted.");
     Violation {
-        kind: "no-answer",
-        key: None,
         nodes: vec![name.into()],
-        story: format!("{name} did not show its state after all faults had been lifted."),
         cause,
         ops: tried.map(|op| op.index).into_iter().collect(),
-        faults: Vec::new(),
-        diagram: None,
-        details: None,
+        ..Violation::new("no-answer", story)
     }
 }
 
@@ -496,16 +483,14 @@ impl Diverged {
             self.groups.iter().skip(skipped).flat_map(|(_, nodes)| nodes.clone()).collect();
         let from_ns = self.newest.map_or(0, |id| facts.write(id).op.invoked_ns);
         let settle_ns = facts.history.phase_began_ns(Phase::Settle).unwrap_or(u64::MAX);
+        let story = format!("{waited} after everything was healed, {states} under {key}.{written}");
         Violation {
-            kind: "diverged",
             key: Some(key.into()),
             nodes: sorted(names(&lagging)),
-            story: format!("{waited} after everything was healed, {states} under {key}.{written}"),
             cause: self.cause(facts),
             ops: self.ops.clone(),
             faults: self.faults(facts, from_ns, settle_ns),
-            diagram: None,
-            details: None,
+            ..Violation::new("diverged", story)
         }
     }
 
@@ -566,10 +551,8 @@ impl Diverged {
         writers
             .map_or_else(Cause::none, |(one, other)| why_versions_equal(facts, one, other))
             .or(|| {
-                self.groups.iter().fold(Cause::none(), |known, (held, _)| match held {
-                    Some(id) => known.or(|| sent_anew(facts, *id)),
-                    None => known,
-                })
+                let held = self.groups.iter().filter_map(|(held, _)| *held);
+                held.fold(Cause::none(), |known, id| known.or(|| sent_anew(facts, id)))
             })
             .or(|| self.newest.map_or_else(Cause::none, |id| why_kept(facts, id, lagging, None)))
             .or(|| if self.tie { replaces_newer(facts, lagging, self.key) } else { Cause::none() })

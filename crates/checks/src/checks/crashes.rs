@@ -10,11 +10,10 @@
 //! have hindered, and a process that is still starting prove nothing.
 
 use super::recovery::{self, RECOVERY};
-use crate::causes::Cause;
 use crate::facts::ends::{End, excuses_end, watched_since_ns};
-use crate::findings::by_kind;
 use crate::findings::last_words::last_words;
 use crate::findings::text::at;
+use crate::findings::{by_kind, conclusion};
 use crate::{Check, CheckMode, CheckResult, MAX_VIOLATIONS, Run, Setup, Verdict, Violation, counts};
 use histories::history::{Durability, Fault, Harm, History, Impact, Life, Maintenance, Phase};
 
@@ -138,21 +137,9 @@ fn check(run: &Run) -> CheckResult {
         ("excused_ends", count(Finding::Excused)),
     ]);
     evidence.retain(|_, count| count.as_u64() != Some(0));
-    let (violations_total, affected) = (kinds.len() as u64, by_kind(kinds));
-    let (verdict, reason) = match doubt {
-        _ if violations_total > 0 => (Verdict::Invalid, None),
-        Some(doubt) => (Verdict::Unknown, Some(doubt)),
-        None => (Verdict::Valid, caveat),
-    };
-    CheckResult {
-        verdict,
-        reason,
-        evidence,
-        violations,
-        violations_total,
-        affected,
-        ..CheckResult::unknown("")
-    }
+    let result = conclusion(violations, kinds.len() as u64, evidence, doubt);
+    let reason = if result.verdict == Verdict::Valid { caveat } else { result.reason };
+    CheckResult { reason, affected: by_kind(kinds), ..result }
 }
 
 /// One process of a node.
@@ -368,16 +355,11 @@ impl Process<'_, '_> {
     }
 
     fn violation(&self, kind: &'static str, what: &str) -> Violation {
+        let story = format!("{} {what}. {}", self.node, last_words(self.run.history, self.node, self.life));
         Violation {
-            kind,
-            key: None,
             nodes: vec![self.node.to_owned()],
-            story: format!("{} {what}. {}", self.node, last_words(self.run.history, self.node, self.life)),
-            cause: Cause::none(),
-            ops: Vec::new(),
             faults: self.faults().map(Fault::describe).collect(),
-            diagram: None,
-            details: None,
+            ..Violation::new(kind, story)
         }
     }
 }

@@ -33,10 +33,9 @@ use crate::facts::{Facts, KeyId, LifeId, NodeId, Observation, ObservationId, Sho
 use crate::findings::gone::faults_until_gone;
 use crate::findings::text::at;
 use crate::findings::{Finding, Findings};
-use crate::{Capability, Check, DetectedMistake, Need, Violation};
-use histories::history::Durability;
-use histories::history::Fault;
+use crate::{Capability, Check, CheckResult, DetectedMistake, Need, Violation};
 use histories::history::hash::{FastMap, FastSet};
+use histories::history::{Durability, Fault};
 
 enum DurabilityViolation {
     /// No node has an acknowledged write; `snapshot` is of a node that must have it.
@@ -75,10 +74,8 @@ pub static DURABILITY: Check = Check {
         judge_damaged(facts, &mut findings);
         judge_garbled(facts, &mut findings);
         let finals = run.finals();
-        let ComparedWrites { judged, blind, excused, unpromised, unclear } = match finals {
-            Ok(finals) => judge_finals(facts, finals, &mut findings),
-            Err(_) => ComparedWrites::default(),
-        };
+        let ComparedWrites { judged, blind, excused, unpromised, unclear } =
+            finals.map(|finals| judge_finals(facts, finals, &mut findings)).unwrap_or_default();
         let unknown = match finals {
             _ if exposed == 0 && history.contract.write_quorum.is_some() => {
                 Some("no fault followed an acknowledged write; a `[[fault]]` has to begin while clients write".into())
@@ -109,22 +106,16 @@ pub static DURABILITY: Check = Check {
             })),
             Ok(finals) => unclear.reason(facts, finals),
         };
+        // With quorums any fault is a test, not only a crash of the node that took the write.
+        let tested =
+            if history.contract.write_quorum.is_some() { "acked_before_fault" } else { "acked_before_crash" };
         let evidence = counts([
-            // With quorums any fault is a test, not only a crash of the node that took the write.
-            (
-                match history.contract.write_quorum {
-                    Some(_) => "acked_before_fault",
-                    None => "acked_before_crash",
-                },
-                exposed,
-            ),
+            (tested, exposed),
             ("judged", judged),
             ("seen_after_restart", seen_again),
             ("restarts", history.lives.values().map(|lives| lives.len() as u64 - 1).sum()),
         ]);
-        let mut result = findings.conclude(facts, evidence, unknown);
-        result.excused = excused;
-        result
+        CheckResult { excused, ..findings.conclude(facts, evidence, unknown) }
     },
     requires: &[Capability::Restarts],
     ..Check::DEFAULT
@@ -424,15 +415,12 @@ impl Finding for DurabilityViolation {
             }
         };
         Violation {
-            kind: self.kind(),
             key,
             nodes: vec![facts.node_name(node).into()],
-            story,
             cause,
             ops,
             faults,
-            diagram: None,
-            details: None,
+            ..Violation::new(self.kind(), story)
         }
     }
 }
@@ -465,9 +453,7 @@ fn describe_gone(
     let mut ops = facts.proof(&[Witness::Write(id)]);
     ops.extend(survivor.map(|witness| facts.op(witness).index));
     ops.push(snapshot);
-    ops.sort_unstable();
-    ops.dedup();
-    (write.node, story, cause, (ops, faults_until_gone(facts.history, write.op)))
+    (write.node, story, cause, (histories::sorted(ops), faults_until_gone(facts.history, write.op)))
 }
 
 /// Why no acknowledged write was put to the test.

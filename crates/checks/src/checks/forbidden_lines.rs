@@ -4,10 +4,10 @@
 //!
 //! **Soundness.** By definition. What nodes print once the run is over does not count: they see each other being killed.
 
-use crate::causes::Cause;
 use crate::facts::ends::watched_since_ns;
+use crate::findings::conclusion;
 use crate::findings::text::{at, without_escapes};
-use crate::{Check, CheckResult, MAX_VIOLATIONS, Run, Verdict, Violation, counts};
+use crate::{Check, CheckResult, MAX_VIOLATIONS, Run, Violation, counts};
 use histories::history::Phase;
 use histories::history::hash::FastSet;
 
@@ -34,16 +34,11 @@ fn check(run: &Run) -> CheckResult {
             continue;
         };
         let (node, text) = (&line.node, without_escapes(&line.text));
+        let story = format!("{node} printed `{text}` at {}, which matches `{pattern}`.", at(line.at_ns));
         violations.push(Violation {
-            kind: "forbidden-line",
-            key: None,
             nodes: vec![node.to_string()],
-            story: format!("{node} printed `{text}` at {}, which matches `{pattern}`.", at(line.at_ns)),
-            cause: Cause::none(),
-            ops: Vec::new(),
             faults: history.faults_during(line.at_ns, line.at_ns),
-            diagram: None,
-            details: None,
+            ..Violation::new("forbidden-line", story)
         });
     }
     if violations.is_empty() && !history.asked.contains_key(FORBIDDEN_LINES.name) {
@@ -53,12 +48,5 @@ fn check(run: &Run) -> CheckResult {
     }
     let violations_total = violations.len() as u64;
     violations.truncate(MAX_VIOLATIONS);
-    CheckResult {
-        verdict: if violations.is_empty() { Verdict::Valid } else { Verdict::Invalid },
-        reason: None,
-        evidence: counts([("logs", history.lives.len() as u64)]),
-        violations,
-        violations_total,
-        ..CheckResult::unknown("")
-    }
+    conclusion(violations, violations_total, counts([("logs", history.lives.len() as u64)]), None)
 }

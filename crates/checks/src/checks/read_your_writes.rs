@@ -77,10 +77,7 @@ pub static READ_YOUR_WRITES: Check = Check {
                     let applies =
                         !matches!(outcome, SessionReadResult::NotApplicable | SessionReadResult::Excused);
                     pairs += u64::from(applies);
-                    judged += u64::from(matches!(
-                        outcome,
-                        SessionReadResult::UpToDate | SessionReadResult::Stale(_)
-                    ));
+                    judged += u64::from(applies && !matches!(outcome, SessionReadResult::Incomparable));
                     if let SessionReadResult::Stale(witnesses) = outcome {
                         findings.add(facts, SessionViolation::new("read-your-writes", PROMISE, witnesses));
                     }

@@ -13,10 +13,10 @@
 mod refusals;
 
 use crate::causes::Cause;
-use crate::findings::by_kind;
 use crate::findings::last_words::last_words;
 use crate::findings::text::{at, ended, list, without_escapes};
-use crate::{Check, CheckMode, CheckResult, Run, Verdict, Violation, counts};
+use crate::findings::{by_kind, conclusion};
+use crate::{Check, CheckMode, CheckResult, Run, Violation, counts};
 use histories::history::hash::FastSet;
 use histories::history::machine::{LostBytes, Seen};
 use histories::history::printed::last_panic;
@@ -43,7 +43,7 @@ pub static RECOVERY: Check = Check {
 
 fn check(run: &Run) -> CheckResult {
     let history = run.history;
-    let mut result = CheckResult { reason: None, ..CheckResult::unknown("") };
+    let (mut violations, mut excused, mut doubt) = (Vec::new(), 0, None);
     let (mut count, mut has_recovered) = (0, false);
     for (node, lives) in &history.lives {
         count += losses(history, node).count() as u64;
@@ -51,19 +51,19 @@ fn check(run: &Run) -> CheckResult {
         has_recovered |= lives.iter().any(|life| life.started_ns > first_ns && has_run(history, node, life));
         let Some((loss, last)) = stopped_by(history, node, lives) else {
             let last = losses(history, node).last().filter(|_| run.is_crash_state);
-            result.violations.extend(last.and_then(|loss| refusals::of(run, node, loss)));
+            violations.extend(last.and_then(|loss| refusals::of(run, node, loss)));
             continue;
         };
         let is_after_heal =
             |ns: u64| history.phase_began_ns(Phase::Heal).is_some_and(|heal_ns| heal_ns <= ns);
         if history.may_stay_away(node) || history.contract.durability != Durability::Disk {
-            result.excused += 1;
+            excused += 1;
         } else if has_failed(last) && last.ended_ns.is_some_and(is_after_heal) {
             // It was in the midst of its recovery from the earlier one.
             let loss = losses(history, node).last().filter(|_| run.is_crash_state).unwrap_or(loss);
-            result.violations.push(violation(run, node, loss, last));
+            violations.push(violation(run, node, loss, last));
         } else {
-            result.reason.get_or_insert(format!(
+            doubt.get_or_insert(format!(
                 "{node} was not seen to run again after \"{}\"; if it only starts slowly, a longer `ready-within` in `[cluster]` \
                  waits for it",
                 loss.label
@@ -79,18 +79,14 @@ fn check(run: &Run) -> CheckResult {
                 "no node ran again after a power loss, but none had to: that needs `durability = \"disk\"` and undamaged files"
             }
         };
-        result.reason.get_or_insert(why.to_owned());
+        doubt.get_or_insert(why.to_owned());
     }
-    result.evidence = counts([("power_losses", count)]);
-    result.violations_total = result.violations.len() as u64;
-    result.affected = by_kind(result.violations.iter().map(|violation| violation.kind));
-    result.verdict = match (result.violations.is_empty(), &result.reason) {
-        (false, _) => Verdict::Invalid,
-        (true, Some(_)) => Verdict::Unknown,
-        (true, None) => Verdict::Valid,
-    };
-    result.reason.take_if(|_| result.verdict == Verdict::Invalid);
-    result
+    let (total, affected) = (violations.len() as u64, by_kind(violations.iter().map(|found| found.kind)));
+    CheckResult {
+        affected,
+        excused,
+        ..conclusion(violations, total, counts([("power_losses", count)]), doubt)
+    }
 }
 
 fn losses<'h>(history: &'h History, node: &'h str) -> impl Iterator<Item = &'h Fault> {
@@ -148,16 +144,11 @@ fn violation(run: &Run, node: &str, loss: &Fault, last: &Life) -> Violation {
         what_was_lost(run, node, loss, &log),
     );
     Violation {
-        kind: "does-not-start",
-        key: None,
         nodes: vec![node.to_owned()],
-        story,
         // Which of the lost bytes it misses, only its log can tell.
         cause: Cause::none(),
-        ops: Vec::new(),
         faults: vec![loss.describe()],
-        diagram: None,
-        details: None,
+        ..Violation::new("does-not-start", story)
     }
 }
 

@@ -49,7 +49,7 @@ pub static ALWAYS_SERVED: Check = Check {
     name: "always-served",
     about: "Each request to a running node succeeds, whatever happens to the network.",
     of_whole_run: false,
-    check: always_served,
+    check: |run| all_served(run, &load_of(run.history)),
     requires: &[Capability::Processes],
     ..SERVED
 };
@@ -132,10 +132,6 @@ fn served(run: &Run) -> CheckResult {
     // They only kept the findings apart.
     result.violations.iter_mut().for_each(|violation| violation.key = None);
     result
-}
-
-fn always_served(run: &Run) -> CheckResult {
-    all_served(run, &load_of(run.history))
 }
 
 fn local_writes(run: &Run) -> CheckResult {

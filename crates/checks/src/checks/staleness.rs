@@ -19,7 +19,8 @@ use serde_json::{Value as Json, json};
 use crate::counts;
 use crate::facts::groups::Groups;
 use crate::facts::{Facts, ObservationId, WriteId};
-use crate::{Check, CheckMode, CheckResult, Measures, Verdict};
+use crate::findings::conclusion;
+use crate::{Check, CheckMode, CheckResult, Measures};
 use histories::history::Level;
 
 /// Upper bounds of the age buckets for P(stale), ms since the last acknowledged write.
@@ -55,19 +56,12 @@ pub static STALENESS: Check = Check {
         let levels = levels.iter().filter(|(_, _, evidence)| evidence.totals().0 > 0);
         let levels = levels.map(|(_, name, evidence)| ((*name).to_owned(), Json::Object(evidence.stats())));
         stats.insert("levels".into(), Json::Object(levels.collect()));
-        let verdict = if reads > 0 { Verdict::Valid } else { Verdict::Unknown };
-        CheckResult {
-            verdict,
-            reason: (reads == 0).then(|| {
-                format!(
-                    "no read of known version came after an acknowledged write to its key; {}",
-                    run.setup.versions()
-                )
-            }),
-            evidence: counts([("reads", reads), ("stale_reads", stale)]),
-            stats,
-            ..CheckResult::unknown("")
-        }
+        let unknown = (reads == 0).then(|| {
+            let advice = run.setup.versions();
+            format!("no read of known version came after an acknowledged write to its key; {advice}")
+        });
+        let evidence = counts([("reads", reads), ("stale_reads", stale)]);
+        CheckResult { stats, ..conclusion(Vec::new(), 0, evidence, unknown) }
     },
     ..Check::DEFAULT
 };

@@ -267,6 +267,14 @@ impl<'h> Facts<'h> {
         }
     }
 
+    /// The write that a witness is, or shows.
+    pub fn writer_of(&self, witness: Witness) -> Option<WriteId> {
+        match witness {
+            Witness::Write(id) => Some(id),
+            Witness::Observation(id) => self.observation(id).writer,
+        }
+    }
+
     /// Whether anything that concerns the key of a witness began after that had ended. Otherwise it need not be remembered for its key.
     pub fn is_followed(&self, witness: Witness) -> bool {
         self.op(witness).end_ns() < self.last_asked_ns[self.key_of(witness) as usize]

@@ -178,8 +178,6 @@ impl LostWrite {
         let write = facts.write(self.write).op;
         let mut ops = vec![write.index, self.snapshot];
         ops.extend(self.witness.map(|witness| facts.op(witness).index));
-        ops.sort_unstable();
-        ops.dedup();
-        (ops, faults_until_gone(facts.history, write))
+        (histories::sorted(ops), faults_until_gone(facts.history, write))
     }
 }

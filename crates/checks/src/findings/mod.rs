@@ -96,7 +96,7 @@ pub fn by_kind(kinds: impl IntoIterator<Item = &'static str>) -> BTreeMap<&'stat
 }
 
 /// Invalid if there is any violation, else unknown if there is a reason, else valid.
-fn conclusion(
+pub(crate) fn conclusion(
     violations: Vec<Violation>,
     violations_total: u64,
     evidence: Map<String, Json>,

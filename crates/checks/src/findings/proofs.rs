@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use serde_json::{Map, Value as Json};
 
-use crate::{Cause, CheckResult, MAX_VIOLATIONS, Violation};
+use crate::{CheckResult, MAX_VIOLATIONS, Violation};
 use histories::history::hash::{FastMap, FastSet};
 use histories::history::{History, Op, Outcome};
 
@@ -50,17 +50,13 @@ impl<'h> Proofs<'h> {
                 .max()
                 .unwrap_or(from_ns);
             Violation {
-                kind,
                 key: key.map(str::to_owned),
                 nodes: histories::sorted(
                     blamed.iter().filter_map(|op| op.node.as_deref()).map(str::to_owned),
                 ),
-                story: story(),
-                cause: Cause::none(),
                 ops: histories::sorted(all().map(|op| op.index)),
                 faults: history.faults_during(from_ns, to_ns),
-                diagram: None,
-                details: None,
+                ..Violation::new(kind, story())
             }
         });
     }

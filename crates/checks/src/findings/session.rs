@@ -59,15 +59,12 @@ impl Finding for SessionViolation {
             Witness::Write(id) => why_timestamp_too_low(facts, id, missed),
         };
         Violation {
-            kind: self.kind,
             key: Some(facts.key_name(facts.key_of(last)).into()),
             nodes: vec![name.into()],
-            story: format!("{}. {}.", told.join(". Then "), self.promise),
             cause,
             ops: facts.proof(&self.witnesses),
             faults: facts.faults_between(first, last),
-            diagram: None,
-            details: None,
+            ..Violation::new(self.kind, format!("{}. {}.", told.join(". Then "), self.promise))
         }
     }
 }

@@ -56,8 +56,7 @@ pub fn list<S: AsRef<str>>(names: &[S]) -> String {
 /// A message or a written value. Of a long one, the beginning identifies it.
 pub fn brief(value: &Value) -> String {
     const MAX_CHARS: usize = 20;
-    let text = value.plain();
-    text.char_indices().nth(MAX_CHARS).map_or_else(|| text.clone(), |(end, _)| format!("{}…", &text[..end]))
+    cut(&value.plain(), MAX_CHARS)
 }
 
 /// What an operation wrote or sent, as a cause names it: `k3=108`, `the delete of k3`, `m17`.

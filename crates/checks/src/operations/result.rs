@@ -96,20 +96,16 @@ pub(crate) fn check_result(
 
 fn violation(proof: &PlainViolation, ops: Vec<u64>) -> Violation {
     Violation {
-        kind: proof.kind,
         key: match &proof.key {
             Value::Nil => None,
             Value::Text(key) => Some(key.to_string()),
             other => Some(other.to_string()),
         },
-        nodes: Vec::new(),
-        story: proof.story.clone(),
         // Plain operations show that something is wrong, but not why.
         cause: Cause::none(),
         ops,
-        faults: Vec::new(),
         diagram: isolation::picture(proof).map(Into::into),
-        details: None,
+        ..Violation::new(proof.kind, proof.story.clone())
     }
 }
 

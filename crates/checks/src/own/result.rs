@@ -9,7 +9,7 @@ use crate::findings::by_kind;
 use crate::findings::text::cut;
 use crate::operations::result::detailed;
 use crate::plain::PlainViolation;
-use crate::{Cause, CheckResult, MAX_VIOLATIONS, Verdict, Violation, counts};
+use crate::{CheckResult, MAX_VIOLATIONS, Verdict, Violation, counts};
 use histories::history::calls::Calls;
 use histories::history::{History, Outcome, Value};
 
@@ -85,19 +85,15 @@ fn in_run(history: &History, kind: &'static str, indices: &[u64], story: String)
     let times = ops().flat_map(|op| [op.invoked_ns, op.returned_ns.unwrap_or(op.invoked_ns)]);
     let times: Vec<u64> = histories::sorted(times.chain(deliveries().map(|delivery| delivery.time_ns)));
     Violation {
-        kind,
         key: only(keys.flatten()).map(str::to_owned),
         nodes: histories::sorted(nodes.map(str::to_owned)),
-        story,
-        cause: Cause::none(),
         ops: indices.to_vec(),
         faults: times
             .first()
             .zip(times.last())
             .map(|(from, to)| history.faults_during(*from, *to))
             .unwrap_or_default(),
-        diagram: None,
-        details: None,
+        ..Violation::new(kind, story)
     }
 }
 

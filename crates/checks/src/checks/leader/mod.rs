@@ -113,42 +113,34 @@ fn unknown(facts: &Facts, led: &[LeaderClaim], windows: Windows) -> Option<Strin
             facts.node_name(other)
         ));
     }
-    if let Some((group, (from_ns, to_ns))) = windows.unseen {
+    if let Some(talking) = windows.unseen {
         return Some(format!(
-            "from {} to {} {} could talk to each other, and none of them was seen to lead. That is longer than an election may take, but they \
+            "{}, and none of them was seen to lead. That is longer than an election may take, but they \
              told their roles too seldom, or too late, to prove that there was no leader",
-            at(from_ns),
-            at(to_ns),
-            list(&group)
+            could_talk(talking)
         ));
     }
-    if let Some((group, (from_ns, to_ns))) = windows.starved {
+    if let Some(talking) = windows.starved {
         return Some(format!(
-            "from {} to {} {} could talk to each other, and none of them was seen to lead. That is longer than an election may take, but \
+            "{}, and none of them was seen to lead. That is longer than an election may take, but \
              they had to wait for a processor meanwhile: run it again when this machine is less busy",
-            at(from_ns),
-            at(to_ns),
-            list(&group)
+            could_talk(talking)
         ));
     }
-    if let Some((group, (from_ns, to_ns))) = leaderless_throughout(facts) {
+    if let Some(talking) = leaderless_throughout(facts) {
         return Some(format!(
-            "from {} to {} {} could talk to each other, and nobody was seen to lead. That is longer than an election may take, but other nodes \
+            "{}, and nobody was seen to lead. That is longer than an election may take, but other nodes \
              came and went meanwhile, and may have begun it anew: let fewer faults follow each other so soon",
-            at(from_ns),
-            at(to_ns),
-            list(&group)
+            could_talk(talking)
         ));
     }
     if history.contract.elect_within_ms.is_none()
-        && let Some((window, (from_ns, to_ns))) = leaderless_for_long(facts)
+        && let Some(talking) = leaderless_for_long(facts)
     {
         return Some(format!(
-            "from {} to {} {} could talk to each other, and none of them led: `elect-within` in `[cluster]` says how long an \
+            "{}, and none of them led: `elect-within` in `[cluster]` says how long an \
              election may take",
-            at(from_ns),
-            at(to_ns),
-            list(&window)
+            could_talk(talking)
         ));
     }
     let lacking = match led_ever {
@@ -160,6 +152,10 @@ fn unknown(facts: &Facts, led: &[LeaderClaim], windows: Windows) -> Option<Strin
         let owed = if history.contract.elect_within_ms.is_none() { undeclared } else { "" };
         format!("{lacking}, and at no time was a leader certainly owed{owed}")
     })
+}
+
+fn could_talk((group, (from_ns, to_ns)): GroupInterval) -> String {
+    format!("from {} to {} {} could talk to each other", at(from_ns), at(to_ns), list(&group))
 }
 
 /// Two nodes that led at the same time, at least one of which never reported a term.

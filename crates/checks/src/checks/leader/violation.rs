@@ -63,7 +63,7 @@ impl Finding for LeaderViolation<'_> {
 
     fn to_violation(&self, facts: &Facts) -> Violation {
         let key = self.key(facts).map(|key| facts.key_name(key).to_owned());
-        let (nodes, story, cause, mut ops, faults) = match self {
+        let (nodes, story, cause, ops, faults) = match self {
             Self::TwoLeaders { first, second } => {
                 let names = [first, second].map(|led| facts.node_name(led.node).to_owned());
                 let until_ns = first.op.end_ns().max(second.op.end_ns());
@@ -115,8 +115,7 @@ impl Finding for LeaderViolation<'_> {
                 )
             }
         };
-        ops.sort_unstable();
-        ops.dedup();
+        let ops = histories::sorted(ops);
         Violation { kind: self.kind(), key, nodes, story, cause, ops, faults, diagram: None, details: None }
     }
 }
@@ -156,15 +155,9 @@ fn elected_without_majority(facts: &Facts, led: &LeaderClaim) -> Cause {
         .map(|(before, node)| reach.names(reach.heard(node, before.end_ns(), first.end_ns())));
     let alone = reached.filter(|reached| !reached.is_empty() && 2 * reached.len() <= reach.total());
     Cause::of(alone, |reached| {
-        format!(
-            "{name} came to lead in term {} while it could reach no majority, only {}.",
-            led.term,
-            list(
-                &reached
-                    .into_iter()
-                    .map(|node| if node == name { "itself" } else { node })
-                    .collect::<Vec<_>>()
-            )
-        )
+        let only: Vec<_> =
+            reached.into_iter().map(|node| if node == name { "itself" } else { node }).collect();
+        let (term, only) = (led.term, list(&only));
+        format!("{name} came to lead in term {term} while it could reach no majority, only {only}.")
     })
 }

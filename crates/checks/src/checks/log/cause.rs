@@ -91,8 +91,7 @@ impl LogViolation {
     fn own_cause(&self, facts: &Logs) -> Cause {
         match &self.anomaly {
             LogAnomaly::Lost { op, .. } => {
-                let op = facts.history.op(*op);
-                op.map_or_else(Cause::none, |op| self.why_lost(facts, op))
+                facts.history.op(*op).map_or_else(Cause::none, |op| self.why_lost(facts, op))
             }
             LogAnomaly::Unreplicated { op } => {
                 facts.history.op(*op).map_or_else(Cause::none, |op| unreplicated::cause(facts.history, op))
@@ -178,7 +177,7 @@ impl LogViolation {
                 all => format!("at {}", list(all)),
             };
             let name = brief(value);
-            let agreed = topic.reference().filter(|_| facts.settled && facts.limit.is_none());
+            let agreed = topic.reference.filter(|_| facts.settled && facts.limit.is_none());
             if let Some(keeper) =
                 agreed.filter(|log| times_in(log, value) == 1).and_then(|log| log.node.as_deref())
             {

@@ -68,7 +68,7 @@ pub struct Topic<'h> {
     /// The last answer of each node in the settle phase.
     pub finals: BTreeMap<&'h str, &'h Op>,
     /// The final answer that defines the log.
-    reference: Option<&'h Op>,
+    pub reference: Option<&'h Op>,
     /// Nodes that did not answer in the settle phase, with the last request.
     pub silent: BTreeMap<&'h str, &'h Op>,
     /// By subscribing process.
@@ -76,11 +76,6 @@ pub struct Topic<'h> {
 }
 
 impl<'h> Topic<'h> {
-    /// The final answer that defines the log.
-    pub fn reference(&self) -> Option<&'h Op> {
-        self.reference
-    }
-
     /// Finds the majority answer. Ranks by the number of answers whose messages it contains, then by those with the same
     /// order, then by message count; the first wins ties. Linear in the entries, per pair of nodes.
     fn find_reference(&self) -> Option<&'h Op> {
@@ -88,12 +83,9 @@ impl<'h> Topic<'h> {
         if self.are_equal_to(first) {
             return first;
         }
-        let logs: Vec<(&Op, FastSet<&Value>)> = self
-            .finals
-            .values()
-            .map(|op| (*op, op.shown_entries().iter().map(|entry| &entry.value).collect()))
-            .collect();
         let values = |op: &'h Op| op.shown_entries().iter().map(|entry| &entry.value);
+        let logs: Vec<(&Op, FastSet<&Value>)> =
+            self.finals.values().map(|op| (*op, values(op).collect())).collect();
         let rank = |(op, messages): &(&'h Op, FastSet<&Value>)| {
             let equal = logs.iter().filter(|(other, _)| values(other).eq(values(op))).count();
             let covered = logs.iter().filter(|(_, others)| others.is_subset(messages)).count();
@@ -128,7 +120,7 @@ impl<'h> Topic<'h> {
     }
 
     pub fn log(&self) -> Option<&'h Arc<Vec<Entry>>> {
-        self.reference()?.entries.as_ref()
+        self.reference?.entries.as_ref()
     }
 }
 
@@ -238,18 +230,9 @@ impl<'h> Logs<'h> {
             && history.unfinished().is_none();
         let mut topics: Vec<Topic> = topics.into_values().collect();
         topics.iter_mut().for_each(|topic| topic.reference = topic.find_reference());
-        let limit = limit(history, &topics);
-        let shared_offsets = shared_offsets(&topics);
-        Logs {
-            history,
-            copies: Copies::of(history),
-            topics,
-            settled,
-            misread,
-            shared_offsets,
-            limit,
-            settle_ns,
-        }
+        let (limit, shared_offsets) = (limit(history, &topics), shared_offsets(&topics));
+        let copies = Copies::of(history);
+        Logs { history, copies, topics, settled, misread, shared_offsets, limit, settle_ns }
     }
 
     /// Whether a message shown at `shown_ns` must be in the final log.
@@ -292,7 +275,7 @@ pub fn limit(history: &History, topics: &[Topic]) -> Option<usize> {
 fn kept_length(history: &History, topic: &Topic, most: usize) -> bool {
     let full = || topic.answers.iter().filter(|op| op.shown_entries().len() == most);
     let nodes: FastSet<_> = full().map(|op| op.node.as_deref()).collect();
-    let Some(reference) = topic.reference().filter(|op| op.shown_entries().len() == most) else {
+    let Some(reference) = topic.reference.filter(|op| op.shown_entries().len() == most) else {
         return false;
     };
     let first_ns = full().map(|op| op.end_ns()).min().unwrap_or(u64::MAX);
@@ -300,12 +283,8 @@ fn kept_length(history: &History, topic: &Topic, most: usize) -> bool {
         message.asked_ns().is_some_and(|ns| ns > first_ns)
             && message.acked_ns().is_some_and(|ns| ns < reference.invoked_ns)
     };
-    let later: FastMap<&Value, &Message> = topic
-        .messages
-        .iter()
-        .filter(|(_, message)| is_later(message))
-        .map(|(value, message)| (*value, message))
-        .collect();
+    let messages = topic.messages.iter().map(|(value, message)| (*value, message));
+    let later: FastMap<&Value, &Message> = messages.filter(|(_, message)| is_later(message)).collect();
     if is_unsent(history, topic, &later) {
         return false;
     }

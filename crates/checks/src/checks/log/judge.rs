@@ -82,9 +82,9 @@ impl<'h> LogIndex<'h> {
         }
         let finals = || topic.finals.values().copied();
         let shown = finals().flat_map(Op::shown_entries);
-        let limited = topic.reference().filter(|_| limit == Some(entries.len()));
+        let limited = topic.reference.filter(|_| limit == Some(entries.len()));
         LogIndex {
-            final_op: topic.reference().map(|op| op.index),
+            final_op: topic.reference.map(|op| op.index),
             entries,
             at,
             repeated,
@@ -272,7 +272,7 @@ fn losses(
 }
 
 fn differences(facts: &Logs, topic: &Topic, judged: &mut LogFindings, anomalies: &mut Vec<LogAnomaly>) {
-    let Some(reference) = topic.reference() else { return };
+    let Some(reference) = topic.reference else { return };
     let none = Vec::new();
     let longest = reference.entries.as_deref().unwrap_or(&none);
     for (node, op) in &topic.finals {
@@ -359,29 +359,26 @@ fn ends(
     (furthest, sent): (Option<usize>, &FastSet<&Value>),
     anomalies: &mut Vec<LogAnomaly>,
 ) {
-    let (Some(op), Some(shown)) = (subscription.op, topic.reference()) else { return };
+    let (Some(op), Some(shown)) = (subscription.op, topic.reference) else { return };
     let entries = log.entries;
-    let reference = shown.index;
     let Some(confirmed_ns) = op.returned_ns else { return };
     let owed = |place: &usize| {
         let value = &entries[*place].value;
         let asked_ns = topic.messages.get(value).and_then(super::facts::Message::asked_ns);
         !sent.contains(value) && asked_ns.is_some_and(|asked_ns| asked_ns > confirmed_ns)
     };
-    let first_place = subscription.deliveries.iter().find_map(|delivery| log.at.get(&delivery.entry.value));
-    if let Some(first_place) = first_place
-        && let Some(missed) = (0..*first_place).find(owed)
+    let not_sent = |missed: usize, delivery| LogAnomaly::NotSent {
+        missing: entries[missed].value.clone(),
+        subscribe: op.index,
+        delivery,
+        log: shown.index,
+    };
+    let first =
+        subscription.deliveries.iter().find_map(|first| Some((first, log.at.get(&first.entry.value)?)));
+    if let Some((first, place)) = first
+        && let Some(missed) = (0..*place).find(owed)
     {
-        let first = subscription
-            .deliveries
-            .iter()
-            .find(|delivery| log.at.get(&delivery.entry.value) == Some(first_place));
-        anomalies.push(LogAnomaly::NotSent {
-            missing: entries[missed].value.clone(),
-            subscribe: op.index,
-            delivery: first.map(|delivery| delivery.index),
-            log: reference,
-        });
+        anomalies.push(not_sent(missed, Some(first.index)));
     }
     let lasted = facts.settled && subscription.ended_ns.is_none();
     let restarted = facts.history.restarted_between(subscription.node(), confirmed_ns, u64::MAX);
@@ -390,12 +387,7 @@ fn ends(
         if let Some(missed) = (from..entries.len()).find(owed)
             && facts.had_time(topic, missed, shown.invoked_ns)
         {
-            anomalies.push(LogAnomaly::NotSent {
-                missing: entries[missed].value.clone(),
-                subscribe: op.index,
-                delivery: None,
-                log: reference,
-            });
+            anomalies.push(not_sent(missed, None));
         }
     }
 }

@@ -60,6 +60,7 @@ use crate::facts::own_texts::WithoutOwnTexts;
 use crate::findings::messages::conclude;
 use crate::{Capability, Check, Measures, Verdict};
 use facts::{Logs, Topic};
+use histories::history::Fault;
 pub use majority::MAJORITY_WRITES;
 
 pub static LOG: Check = Check {
@@ -80,12 +81,8 @@ pub static LOG: Check = Check {
         let judge::LogFindings { found, excused, unseen } = judge::judge(&facts);
         let acked = facts.topics.iter().flat_map(|topic| topic.messages.values());
         let acked = acked.filter(|message| message.acked_ns().is_some()).count() as u64;
-        let deliveries: usize = facts
-            .topics
-            .iter()
-            .flat_map(|topic| topic.subscriptions.values())
-            .map(|subscription| subscription.deliveries.len())
-            .sum();
+        let subscriptions = facts.topics.iter().flat_map(|topic| topic.subscriptions.values());
+        let deliveries: usize = subscriptions.map(|subscription| subscription.deliveries.len()).sum();
         let evidence = counts([
             ("topics", facts.topics.len() as u64),
             ("acknowledged", acked),
@@ -150,20 +147,17 @@ fn stats(facts: &Logs) -> Map<String, Json> {
             json!({"entries": stamped, "backwards": backwards, "backwards_most": most}),
         );
     }
-    let waits: Vec<Json> =
-        facts.history.faults.iter().filter_map(|fault| wait(facts, fault.began_ns)).collect();
-    let labelled = facts.history.faults.iter().map(|fault| &fault.label).zip(waits);
-    let rows: Vec<Json> = labelled.map(|(label, ms)| json!({"fault": label, "next_ack_ms": ms})).collect();
+    let row = |fault: &Fault| json!({"fault": fault.label, "next_ack_ms": wait(facts, fault.began_ns)});
+    let rows: Vec<Json> = facts.history.faults.iter().map(row).collect();
     if !rows.is_empty() {
         stats.insert("failover".into(), rows.into());
     }
     stats
 }
 
-/// Time from `began_ns` to the first acknowledgement of a message sent after it, ms; null if there is none.
-fn wait(facts: &Logs, began_ns: u64) -> Option<Json> {
+/// Time from `began_ns` to the first acknowledgement of a message sent after it, ms.
+fn wait(facts: &Logs, began_ns: u64) -> Option<u64> {
     let messages = facts.topics.iter().flat_map(|topic| topic.messages.values());
     let acks = messages.flat_map(|message| &message.ops).filter(|op| op.is_ok() && op.invoked_ns >= began_ns);
-    let next_ns = acks.filter_map(|op| op.returned_ns).min();
-    Some(next_ns.map_or(Json::Null, |next_ns| json!((next_ns - began_ns) / 1_000_000)))
+    acks.filter_map(|op| op.returned_ns).min().map(|next_ns| (next_ns - began_ns) / 1_000_000)
 }

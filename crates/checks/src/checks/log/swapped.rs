@@ -82,5 +82,5 @@ pub fn orders_differ(topic: &Topic) -> bool {
         let mut theirs: FastSet<&Value> = other.shown_entries().iter().map(|entry| &entry.value).collect();
         op.shown_entries().iter().map(|entry| &entry.value).filter(|value| theirs.remove(value)).collect()
     }
-    topic.reference().is_some_and(|log| topic.finals.values().any(|op| common(op, log) != common(log, op)))
+    topic.reference.is_some_and(|log| topic.finals.values().any(|op| common(op, log) != common(log, op)))
 }

@@ -96,14 +96,12 @@ pub fn cause(history: &History, op: &Op) -> Cause {
         let [acked, sent_at] = times([op.end_ns(), sent.time]);
         format!("{} acknowledged {name} at {acked}, and sent it to another node only at {sent_at}.", sent.from)
     })
-    .or(|| {
-        Cause::of(answered, |(answered_ns, sent)| {
-            let [sent_at, acked, answered] = times([sent.time, op.end_ns(), answered_ns]);
-            format!(
-                "{} sent {name} to {} at {sent_at}, and did not wait for the answer: it acknowledged at {acked}, and {1} answered at \
-                 {answered}.",
-                sent.from, sent.to
-            )
-        })
+    .or_of(answered, |(answered_ns, sent)| {
+        let [sent_at, acked, answered] = times([sent.time, op.end_ns(), answered_ns]);
+        format!(
+            "{} sent {name} to {} at {sent_at}, and did not wait for the answer: it acknowledged at {acked}, and {1} answered at \
+             {answered}.",
+            sent.from, sent.to
+        )
     })
 }

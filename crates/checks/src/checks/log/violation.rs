@@ -76,10 +76,7 @@ impl MessageFinding<Logs<'_>> for LogViolation {
     }
 
     fn moment(&self, facts: &Logs) -> u64 {
-        let when = |event: u64| match facts.history.op(event) {
-            Some(op) => op.returned_ns.unwrap_or(op.invoked_ns),
-            None => facts.history.delivery(event).map_or(0, |delivery| delivery.time_ns),
-        };
+        let when = |event: u64| shown_ns(facts, event).unwrap_or(0);
         match &self.anomaly {
             // The log that they are compared with was read at the end.
             LogAnomaly::Reordered { op, .. } | LogAnomaly::Gap { op, .. } => when(*op),
@@ -102,19 +99,22 @@ impl MessageFinding<Logs<'_>> for LogViolation {
         let from_ns = ops.iter().map(began).chain(asked_ns).min().unwrap_or_default();
         let topic = facts.topics[self.topic].name;
         Violation {
-            kind: self.kind(),
             key: (!topic.is_empty()).then(|| topic.to_owned()),
             nodes: self.nodes(facts),
-            story: self.story(facts),
             cause: self.cause(facts),
             ops,
             faults: facts
                 .history
                 .faults_during(from_ns, self.first_seen_ns(facts).unwrap_or(self.moment(facts))),
-            diagram: None,
-            details: None,
+            ..Violation::new(self.kind(), self.story(facts))
         }
     }
+}
+
+/// When an operation was answered or a delivery came, ns.
+fn shown_ns(facts: &Logs, event: u64) -> Option<u64> {
+    let of_op = facts.history.op(event).map(|op| op.returned_ns.unwrap_or(op.invoked_ns));
+    of_op.or_else(|| Some(facts.history.delivery(event)?.time_ns))
 }
 
 impl LogViolation {
@@ -158,11 +158,7 @@ impl LogViolation {
             LogAnomaly::Unreplicated { op }
             | LogAnomaly::Duplicated { op, .. }
             | LogAnomaly::Silent { op } => vec![*op],
-            LogAnomaly::FromNowhere { value, event } => {
-                let mut events = self.requests(facts, value);
-                events.push(*event);
-                events
-            }
+            LogAnomaly::FromNowhere { value, event } => [self.requests(facts, value), vec![*event]].concat(),
             LogAnomaly::Vanished { event, log, .. } => vec![*event, *log],
             LogAnomaly::Reordered { op, log, .. } | LogAnomaly::Gap { op, log, .. } => vec![*op, *log],
             LogAnomaly::RealTime { pair, log } => {
@@ -220,19 +216,13 @@ impl LogViolation {
     fn story(&self, facts: &Logs) -> String {
         let node = self.nodes(facts).join(" and ");
         let keeper = |log: u64| facts.history.op(log).and_then(|op| op.node.as_deref()).unwrap_or("?");
-        let when = |event: u64| match facts.history.op(event) {
-            Some(op) => at(op.returned_ns.unwrap_or(op.invoked_ns)),
-            None => facts.history.delivery(event).map_or_else(String::new, |found| at(found.time_ns)),
-        };
+        let when = |event: u64| shown_ns(facts, event).map(at).unwrap_or_default();
         let did = |event: u64| if facts.history.op(event).is_some() { "showed" } else { "sent a subscriber" };
         match &self.anomaly {
             LogAnomaly::Lost { op, log } => {
                 let value = facts.history.op(*op).map(|op| &op.value);
-                let pending = facts
-                    .history
-                    .uncommitted
-                    .range(*log..)
-                    .any(|(_, values)| value.is_some_and(|value| values.contains(value)));
+                let mut later = facts.history.uncommitted.range(*log..);
+                let pending = later.any(|(_, values)| value.is_some_and(|value| values.contains(value)));
                 let end = match pending {
                     true => "In the end no node shows it as committed",
                     false => "In the end it is in no node's log",
@@ -247,13 +237,8 @@ impl LogViolation {
                 format!("{node}'s log, as it showed it at {}, has {} twice.", when(*op), value.plain())
             }
             LogAnomaly::FromNowhere { value, event } => {
-                format!(
-                    "{node} {} {} at {}, {}.",
-                    did(*event),
-                    value.plain(),
-                    when(*event),
-                    self.publish_state(facts, value)
-                )
+                let state = self.publish_state(facts, value);
+                format!("{node} {} {} at {}, {state}.", did(*event), value.plain(), when(*event))
             }
             LogAnomaly::Vanished { value, event, .. } => format!(
                 "{node} {} {} at {}, but in the end it is in no node's log: it was never committed, or was lost.",

@@ -15,10 +15,8 @@ pub fn judge(facts: &Facts, findings: &mut Findings<LwwViolation>) -> u64 {
         let mut acked = None;
         for (place, &later) in writes.iter().enumerate() {
             let neighbour = place.checked_sub(1).map(|place| writes[place]);
-            let culprit = [acked, neighbour].into_iter().flatten();
-            if let Some(earlier) =
-                culprit.into_iter().find(|earlier| is_illegal_duplicate(facts, *earlier, later))
-            {
+            let mut culprit = [acked, neighbour].into_iter().flatten();
+            if let Some(earlier) = culprit.find(|earlier| is_illegal_duplicate(facts, *earlier, later)) {
                 findings.add(facts, LwwViolation::OneVersion { first: earlier, second: later });
             }
             if facts.write(later).acked() {

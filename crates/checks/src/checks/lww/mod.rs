@@ -113,10 +113,7 @@ fn judge(run: &Run, scope: Scope) -> CheckResult {
     let (replayed, doubtful) = judge_replay(facts, finals.ok(), &mut findings);
     let shared = identity::judge(facts, &mut findings);
     let restarted = restarted::judge(facts, &mut findings);
-    let (judged, excused) = match finals {
-        Ok(finals) => judge_finals(facts, finals, &mut findings),
-        Err(_) => (0, 0),
-    };
+    let (judged, excused) = finals.map_or((0, 0), |finals| judge_finals(facts, finals, &mut findings));
     judge_phantoms(facts, finals.ok(), &mut findings);
     if scope == Scope::Clocks {
         let is_apart = !shares_writes(facts);
@@ -165,9 +162,7 @@ fn judge(run: &Run, scope: Scope) -> CheckResult {
     if history.contract.keeps_clock {
         evidence.insert("writes_after_restart".into(), restarted.into());
     }
-    let mut result = findings.conclude(facts, evidence, unknown);
-    result.excused = excused;
-    result
+    CheckResult { excused, ..findings.conclude(facts, evidence, unknown) }
 }
 
 /// Whether any node has shown a write that another one took.
@@ -255,10 +250,7 @@ fn judge_replay(facts: &Facts, finals: Option<&Finals>, findings: &mut Findings<
 /// lost update.
 fn is_reported_as_lost(facts: &Facts, finals: &Finals, before: Witness, after: ObservationId) -> bool {
     let observation = facts.observation(after);
-    let write = match before {
-        Witness::Write(id) => Some(id),
-        Witness::Observation(id) => facts.observation(id).writer,
-    };
+    let write = facts.writer_of(before);
     let early = |id| facts.write(id).acked_ns() < finals.settle_ns && facts.write(id).key == observation.key;
     finals.held(observation.node, observation.key) == Some(after)
         && !finals.busy(observation.key)

@@ -108,8 +108,7 @@ impl LwwViolation {
                 ops.extend(held.map(|id| facts.proof(&[Witness::Observation(id)])).unwrap_or_default());
                 ops.extend(survivor.map(|witness| facts.op(witness).index));
                 ops.push(*snapshot);
-                ops.sort_unstable();
-                ops.dedup();
+                let ops = histories::sorted(ops);
                 let from = facts.write(*write);
                 let settle_ns = facts.history.phase_began_ns(Phase::Settle).unwrap_or(u64::MAX);
                 // What a node had taken itself was lost by what came from others since, or did not come.
@@ -159,16 +158,8 @@ impl LwwViolation {
                 let held = held.map_or("nothing".into(), |id| {
                     facts.show(facts.observation(id).value, facts.observation(id).stamp)
                 });
-                match tie {
-                    true => format!(
-                        "{written}. In the end {node} {holds} {held} under {key}: the loser of the tie."
-                    ),
-                    false => {
-                        format!(
-                            "{written}. In the end {node} {holds} {held} under {key}: the update is lost."
-                        )
-                    }
-                }
+                let what = if *tie { "the loser of the tie" } else { "the update is lost" };
+                format!("{written}. In the end {node} {holds} {held} under {key}: {what}.")
             }
             Self::LostByValue(lost) => lost.story(facts),
             Self::Undecided { held, writes, .. } => {
@@ -309,15 +300,12 @@ impl Finding for LwwViolation {
     fn to_violation(&self, facts: &Facts) -> Violation {
         let (ops, faults) = self.proof(facts);
         Violation {
-            kind: self.kind(),
             key: self.key(facts).map(|key| facts.key_name(key).into()),
             nodes: self.nodes(facts).into_iter().map(str::to_owned).collect(),
-            story: self.story(facts),
             cause: self.cause(facts),
             ops,
             faults,
-            diagram: None,
-            details: None,
+            ..Violation::new(self.kind(), self.story(facts))
         }
     }
 }

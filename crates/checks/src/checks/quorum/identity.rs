@@ -50,10 +50,10 @@ pub fn judge(facts: &Facts, findings: &mut Findings<QuorumViolation>) {
 
 /// The acknowledged writes whose answer has a version, in order of invocation.
 fn versioned(facts: &Facts) -> impl Iterator<Item = (WriteId, Stamp)> {
-    let writes = facts.writes.iter().enumerate();
-    let writes =
-        writes.filter(|(_, write)| acked(write) && !write.deletes() && write.version_source.is_none());
-    writes.filter_map(|(id, write)| Some((id as WriteId, write.stamp?)))
+    let writes = (0..)
+        .zip(&facts.writes)
+        .filter(|(_, write)| acked(write) && !write.deletes() && write.version_source.is_none());
+    writes.filter_map(|(id, write)| Some((id, write.stamp?)))
 }
 
 /// Whether the numbers that answers show as versions behave as such.

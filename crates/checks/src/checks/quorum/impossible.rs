@@ -6,9 +6,9 @@
 //! One operation and the fault record prove it.
 
 use super::anomaly::QuorumViolation;
+use crate::facts::Facts;
 use crate::facts::quorums::DeclaredQuorums;
 use crate::facts::reach::Reach;
-use crate::facts::{Facts, WriteId};
 use crate::findings::Findings;
 use histories::history::Outcome;
 
@@ -29,7 +29,7 @@ pub fn judge(
     findings: &mut Findings<QuorumViolation>,
 ) -> ClaimCounts {
     let mut counts = ClaimCounts::default();
-    for (id, write) in facts.writes.iter().enumerate() {
+    for (id, write) in (0..).zip(&facts.writes) {
         let op = write.op;
         let (Some(returned_ns), Some(node)) = (op.returned_ns, reach.find(facts.node_name(write.node)))
         else {
@@ -57,8 +57,7 @@ pub fn judge(
             let others = heard & !(1 << node);
             let others = reach.names(others).into_iter().map(str::to_owned).collect();
             let by_count = acks == Some(claimed);
-            findings
-                .add(facts, QuorumViolation::Impossible { write: id as WriteId, claimed, by_count, others });
+            findings.add(facts, QuorumViolation::Impossible { write: id, claimed, by_count, others });
         }
     }
     counts

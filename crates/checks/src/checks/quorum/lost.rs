@@ -157,11 +157,8 @@ fn holds_earlier(facts: &Facts, finals: &Finals, node: NodeId, id: WriteId) -> b
 /// Whether a loss would have been detected: the write can be compared with older ones, or is still there.
 fn is_comparable(facts: &Facts, finals: &Finals, by_time: bool, id: WriteId) -> bool {
     let write = facts.write(id);
-    let shows = |node: NodeId| {
-        finals
-            .held(node, write.key)
-            .is_some_and(|observation| facts.observation(observation).writer == Some(id))
-    };
+    let shows =
+        |node| finals.held(node, write.key).is_some_and(|held| facts.observation(held).writer == Some(id));
     write.stamp.is_some() || by_time || finals.nodes.iter().any(|(node, _)| shows(*node))
 }
 

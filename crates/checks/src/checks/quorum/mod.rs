@@ -46,7 +46,6 @@ pub static QUORUM: Check = Check {
     check: |run| {
         let (history, facts) = (run.history, run.facts());
         let reach = Reach::new(history);
-        let contract = &history.contract;
         let declared = DeclaredQuorums::of(history);
         let mut findings = Findings::new();
         let claims = impossible::judge(facts, &reach, declared, &mut findings);
@@ -116,7 +115,7 @@ pub static QUORUM: Check = Check {
             ("final_writes", finals),
         ]);
         // Windows are judged only if an election time is declared.
-        if contract.elect_within_ms.is_some() {
+        if history.contract.elect_within_ms.is_some() {
             evidence.insert("windows".into(), windows.judged.into());
         }
         beside_others(

@@ -48,10 +48,8 @@ pub fn judge(facts: &Facts, declared: DeclaredQuorums, findings: &mut Findings<Q
     for (id, write) in facts.writes.iter().enumerate().filter(|(_, write)| acked(write)) {
         keys.entry(write.key).or_default().0.push(id as WriteId);
     }
-    for (id, observation) in
-        facts.observations.iter().enumerate().filter(|(_, observation)| observation.is_at(Level::Strong))
-    {
-        keys.entry(observation.key).or_default().1.push(id as ObservationId);
+    for (id, observation) in (0..).zip(&facts.observations).filter(|(_, read)| read.is_at(Level::Strong)) {
+        keys.entry(observation.key).or_default().1.push(id);
     }
     let mut keys: Vec<_> = keys.into_iter().collect();
     keys.sort_unstable_by_key(|(key, _)| *key);

@@ -38,9 +38,7 @@ pub fn judge(
     let mut doubtful = DoubtfulReads::default();
     let Some(quorum) = declared.read.filter(|quorum| *quorum > 1) else { return doubtful };
     let elect_ns = facts.history.contract.elect_within_ms.map(|ms| ms.saturating_mul(1_000_000));
-    for (id, observation) in
-        facts.observations.iter().enumerate().filter(|(_, observation)| observation.is_at(Level::Strong))
-    {
+    for (id, observation) in (0..).zip(&facts.observations).filter(|(_, read)| read.is_at(Level::Strong)) {
         let Some(node) = reach.find(facts.node_name(observation.node)) else { continue };
         let heard = |from_ns: u64| reach.heard(node, from_ns, observation.answered_ns());
         if u64::from(heard(observation.asked_ns()).count_ones()) >= quorum {
@@ -59,7 +57,7 @@ pub fn judge(
             doubtful.starved += u64::from(u64::from(heard_since.count_ones()) < quorum);
         } else {
             let others = reach.names(heard & !(1 << node)).into_iter().map(str::to_owned).collect();
-            findings.add(facts, QuorumViolation::Unmet { read: id as ObservationId, quorum, others });
+            findings.add(facts, QuorumViolation::Unmet { read: id, quorum, others });
         }
     }
     doubtful

@@ -58,7 +58,7 @@ impl Finding for QuorumViolation {
     }
 
     fn to_violation(&self, facts: &Facts) -> Violation {
-        let Description { nodes, story, cause, mut ops, faults } = match self {
+        let Description { nodes, story, cause, ops, faults } = match self {
             Self::Impossible { write, claimed, by_count, others } => {
                 impossible(facts, *write, *claimed, *by_count, others)
             }
@@ -71,8 +71,7 @@ impl Finding for QuorumViolation {
                 refusals(facts, refused, group, leader.as_deref(), *span, *quorum)
             }
         };
-        ops.sort_unstable();
-        ops.dedup();
+        let ops = histories::sorted(ops);
         let key = self.key(facts).map(|key| facts.key_name(key).to_owned());
         Violation { kind: self.kind(), key, nodes, story, cause, ops, faults, diagram: None, details: None }
     }

@@ -70,10 +70,7 @@ impl SessionReads {
                 false => SessionReadResult::Stale(vec![Witness::Write(own.last), read]),
             };
         }
-        if observation.writer == Some(own.last) {
-            return SessionReadResult::UpToDate;
-        }
-        if observation.stamp.is_some() && last.stamp.is_some() {
+        if observation.writer == Some(own.last) || observation.stamp.is_some() && last.stamp.is_some() {
             return SessionReadResult::UpToDate;
         }
         let Some(writer) = observation.writer.filter(|writer| facts.write(*writer).key == last.key) else {

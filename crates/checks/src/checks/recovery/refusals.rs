@@ -5,7 +5,6 @@
 
 use std::collections::BTreeMap;
 
-use crate::causes::Cause;
 use crate::findings::text::{at, without_escapes};
 use crate::{Run, Violation};
 use histories::history::{Fault, Op, Phase};
@@ -47,15 +46,12 @@ pub(super) fn of(run: &Run, node: &str, loss: &Fault) -> Option<Violation> {
         }
         _ => return None,
     };
+    let story = format!("{node} lost its power at {} and started again, but {what}.", at(loss.began_ns));
     Some(Violation {
-        kind,
         key: key.map(|key| key.to_string()),
         nodes: vec![node.to_owned()],
-        story: format!("{node} lost its power at {} and started again, but {what}.", at(loss.began_ns)),
-        cause: Cause::none(),
         ops,
         faults: vec![loss.describe()],
-        diagram: None,
-        details: None,
+        ..Violation::new(kind, story)
     })
 }

@@ -90,8 +90,7 @@ impl OrderViolation {
                 })
             }
             Self::Repeated { again, .. } => {
-                let again = facts.history.delivery(again);
-                again.map_or_else(Cause::none, |again| why_twice(facts, again))
+                facts.history.delivery(again).map_or_else(Cause::none, |again| why_twice(facts, again))
             }
             Self::Fifo { first: late, then, process } | Self::Causal { cause: late, then, process, .. } => {
                 let is_fifo = matches!(self, Self::Fifo { .. });
@@ -108,7 +107,7 @@ impl OrderViolation {
 
 /// If a process delivered `first` before it received `then`, which had been sent already.
 fn before_it_came(facts: &Broadcasts, process: ProcessId, first: MessageId, then: MessageId) -> Cause {
-    let delivered = OrderViolation::delivery_of(facts, process, first);
+    let delivered = facts.delivery_of(process, first);
     let delivered = delivered
         .filter(|first| facts.messages[then].asked_ns().is_some_and(|asked_ns| asked_ns < first.time_ns));
     let early = came(facts, then, process).zip(delivered).filter(|(came, first)| first.time_ns < *came);
@@ -133,7 +132,7 @@ const AT_ONCE_NS: u64 = 1_000_000;
 /// If both processes had certainly read both messages when they delivered the first of them.
 fn both_had_both(facts: &Broadcasts, processes: [ProcessId; 2], messages: [MessageId; 2]) -> Cause {
     let has_both = |process: ProcessId| {
-        let first = messages.iter().filter_map(|id| OrderViolation::delivery_of(facts, process, *id));
+        let first = messages.iter().filter_map(|id| facts.delivery_of(process, *id));
         let Some(first_ns) = first.map(|delivery| delivery.time_ns).min() else { return false };
         let node = facts.sequences[process].node;
         let is_read = |came_ns: u64| {
@@ -165,7 +164,7 @@ fn when_it_came(facts: &Broadcasts, late: MessageId, then: MessageId, process: P
     let (history, node) = (facts.history, facts.sequences[process].node);
     let sent = brought(facts, late, process);
     let arrived = sent.iter().find(|sent| !sent.lost);
-    let delivered = OrderViolation::delivery_of(facts, process, then);
+    let delivered = facts.delivery_of(process, then);
     Cause::of(arrived.zip(delivered).filter(|_| !facts.is_own(late, node)), |(arrived, delivered)| {
         let (late_id, then_id) = (late, then);
         let (late, then) = (facts.name(late), facts.name(then));

@@ -31,7 +31,7 @@ pub fn before_all_others(facts: &Broadcasts, process: ProcessId, first: MessageI
     let places: Vec<[usize; 2]> =
         places.filter_map(|other| Some([*other.place.get(&first)?, *other.place.get(&then)?])).collect();
     let is_alone = places.len() > 1 && places.iter().all(|[first, then]| then < first);
-    let delivered = OrderViolation::delivery_of(facts, process, first);
+    let delivered = facts.delivery_of(process, first);
     let Some(delivered) = delivered.filter(|_| is_alone && waits_for_others(facts, process)) else {
         return Cause::none();
     };
@@ -42,14 +42,9 @@ pub fn before_all_others(facts: &Broadcasts, process: ProcessId, first: MessageI
     Cause::when(is_hasty, || {
         format!("{node} delivered its own {name} at {when}, before any other node had answered it. {others}")
     })
-    .or(|| {
-        Cause::of(late, |late_ns| {
-            let early = duration(late_ns - delivered.time_ns);
-            format!(
-                "{node} delivered {name} at {when}, {early} before {} came to it. {others}",
-                facts.name(then)
-            )
-        })
+    .or_of(late, |late_ns| {
+        let early = duration(late_ns - delivered.time_ns);
+        format!("{node} delivered {name} at {when}, {early} before {} came to it. {others}", facts.name(then))
     })
 }
 
@@ -59,7 +54,7 @@ pub fn delivered_alone(facts: &Broadcasts, process: ProcessId, message: MessageI
     let waited = || {
         let all = facts.history.all_sent().filter(|_| facts.is_own(message, node))?;
         let sent_ns = all.first_from(&facts.messages[message].ops[0].value, node)?.time;
-        let span = sent_ns..OrderViolation::delivery_of(facts, process, message)?.time_ns;
+        let span = sent_ns..facts.delivery_of(process, message)?.time_ns;
         let is_silent = |other: &String| {
             let pieces = all.pieces(other, node);
             pieces.is_some_and(|pieces| {
@@ -116,7 +111,7 @@ pub fn waits_for_others(facts: &Broadcasts, process: ProcessId) -> bool {
 /// Whether another node sent a process anything between the first message with its own `message` and its delivery.
 fn was_answered(facts: &Broadcasts, process: ProcessId, message: MessageId) -> Option<bool> {
     let (all, node) = (facts.history.all_sent()?, facts.sequences[process].node);
-    let delivered_ns = OrderViolation::delivery_of(facts, process, message)?.time_ns;
+    let delivered_ns = facts.delivery_of(process, message)?.time_ns;
     let sent_ns = all.first_from(&facts.messages[message].ops[0].value, node)?.time;
     let others = facts.history.contract.nodes.iter().filter(|other| *other != node);
     let answers = others.map(|other| {

@@ -33,6 +33,7 @@ impl<'h> Message<'h> {
 }
 
 /// What one process sent and delivered.
+#[derive(Default)]
 pub struct Sequence<'h> {
     pub node: &'h str,
     /// Index of the life.
@@ -195,17 +196,12 @@ impl<'h> Broadcasts<'h> {
             let mut sequence = Sequence {
                 node,
                 life,
-                items: Vec::new(),
-                place: FastMap::default(),
                 sent: self.sent_by(node, life),
-                last_own_ns: 0,
-                unknown: Vec::new(),
-                repeated: Vec::new(),
                 correct: self.is_correct(node),
                 stays: self.lasts(node, life),
                 removed,
                 away: away.get(node).cloned().unwrap_or_default(),
-                joined_ns: 0,
+                ..Sequence::default()
             };
             for delivery in deliveries {
                 let Some(id) = by_value.get(&delivery.entry.value).copied() else {
@@ -358,6 +354,11 @@ impl<'h> Broadcasts<'h> {
             return 0;
         }
         (0..self.messages.len()).filter(taken).filter(|id| !self.is_delivered(*id)).count()
+    }
+
+    pub fn delivery_of(&self, process: ProcessId, id: MessageId) -> Option<&'h Delivery> {
+        let sequence = &self.sequences[process];
+        sequence.place.get(&id).map(|place| sequence.items[*place].1)
     }
 
     /// Whether any process delivered the message.

@@ -75,12 +75,10 @@ fn integrity(facts: &Broadcasts, process: ProcessId, found: &mut Vec<OrderViolat
 /// two neighbours of one sequence, so it is enough to compare neighbours.
 fn order(facts: &Broadcasts, leader: ProcessId, follower: ProcessId, found: &mut Vec<OrderViolation>) {
     let (one, other) = (&facts.sequences[leader], &facts.sequences[follower]);
-    let common = |sequence: &Sequence| -> Vec<MessageId> {
-        let shared = |id: &MessageId| one.place.contains_key(id) && other.place.contains_key(id);
-        sequence.items.iter().map(|(id, _)| *id).filter(shared).collect()
-    };
     if leader < follower {
-        for pair in common(one).windows(2) {
+        let shared = |id: &MessageId| one.place.contains_key(id) && other.place.contains_key(id);
+        let common: Vec<MessageId> = one.items.iter().map(|(id, _)| *id).filter(shared).collect();
+        for pair in common.windows(2) {
             if other.place[&pair[0]] > other.place[&pair[1]] {
                 found.push(OrderViolation::Order {
                     first: pair[0],
@@ -258,8 +256,7 @@ pub fn fifo(facts: &Broadcasts, process: ProcessId, found: &mut Vec<OrderViolati
             while let Some((earlier, before)) = by_return.get(next)
                 && before.returned_ns.is_some_and(|returned_ns| returned_ns < op.invoked_ns)
             {
-                let place = here.place.get(earlier).copied();
-                if let Some(place) = place
+                if let Some(&place) = here.place.get(earlier)
                     && latest.is_none_or(|(known, _)| known < place)
                 {
                     latest = Some((place, *earlier));
@@ -293,13 +290,8 @@ fn causal(facts: &Broadcasts, process: ProcessId, found: &mut Vec<OrderViolation
                 done += 1;
             }
             if done < before {
-                let cause = sender.items[done].0;
-                found.push(OrderViolation::Causal {
-                    cause,
-                    then: id,
-                    sender: sender.items[done].1.index,
-                    process,
-                });
+                let (cause, delivery) = sender.items[done];
+                found.push(OrderViolation::Causal { cause, then: id, sender: delivery.index, process });
             }
         }
     }

@@ -170,10 +170,8 @@ impl OrderLevel {
         };
         let excused = facts.excused();
         let nobody = facts.delivered_by_nobody();
-        let (sent, told) = (
-            facts.messages.len(),
-            format!("{nobody} of {} messages were delivered by nobody", facts.messages.len()),
-        );
+        let sent = facts.messages.len();
+        let told = format!("{nobody} of {sent} messages were delivered by nobody");
         // Without views a group may wait for a missing process; with views it must continue.
         let unheard = told.clone() + ", so most of what was asked of the group was not put to the test";
         let stalled = facts.stalled();

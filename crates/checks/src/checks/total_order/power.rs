@@ -25,8 +25,7 @@ fn owed_by(facts: &Broadcasts, process: ProcessId) -> Vec<MessageId> {
     // Whether another process shows that the message was to be delivered by `until_ns`.
     let is_shown = |id: MessageId, until_ns: u64| {
         (0..facts.sequences.len()).filter(|other| *other != process).any(|other| {
-            let had =
-                facts.sequences[other].place.get(&id).map(|place| facts.sequences[other].items[*place].1);
+            let had = facts.delivery_of(other, id);
             bound(facts, other, process)
                 && had.is_some_and(|had| binds(facts, other, had) && stayed(facts, other, had, until_ns))
         })

@@ -3,7 +3,6 @@
 use super::arrival::came;
 use super::facts::{Broadcasts, MessageId, ProcessId};
 use super::judge;
-use super::violation::OrderViolation;
 use crate::causes::Cause;
 use crate::findings::text::{duration, times};
 use histories::history::hash::FastMap;
@@ -41,7 +40,7 @@ fn silence<'h>(
 }
 
 fn delivered_ns(facts: &Broadcasts, process: ProcessId, message: MessageId) -> Option<u64> {
-    OrderViolation::delivery_of(facts, process, message).map(|delivery| delivery.time_ns)
+    facts.delivery_of(process, message).map(|delivery| delivery.time_ns)
 }
 
 /// If two processes disagree only on messages in flight during a pause or partition.

@@ -84,8 +84,7 @@ impl MessageFinding<Broadcasts<'_>> for OrderViolation {
         let events = self.events(facts);
         let mut ops: Vec<u64> = self.deliveries(facts).iter().map(|delivery| delivery.index).collect();
         ops.extend(self.sends(facts).iter().map(|op| op.index));
-        ops.sort_unstable();
-        ops.dedup();
+        let ops = histories::sorted(ops);
         let message =
             facts.messages.iter().find(|message| Some(&message.ops[0].value) == self.message(facts));
         let asked_ns = message.and_then(|message| message.asked_ns());
@@ -96,15 +95,12 @@ impl MessageFinding<Broadcasts<'_>> for OrderViolation {
             _ => events.iter().map(|event| event.at).max().unwrap_or_default(),
         };
         Violation {
-            kind: self.kind(),
-            key: None,
             nodes: self.nodes(facts),
-            story: self.story(facts),
             cause: self.cause(facts),
             ops,
             faults: facts.history.faults_during(from_ns, to_ns),
             diagram: (events.len() > 1).then(|| space_time(&[], &events).into()),
-            details: None,
+            ..Violation::new(self.kind(), self.story(facts))
         }
     }
 }
@@ -147,29 +143,18 @@ impl OrderViolation {
         }
     }
 
-    pub fn delivery_of<'h>(
-        facts: &Broadcasts<'h>,
-        process: ProcessId,
-        id: MessageId,
-    ) -> Option<&'h Delivery> {
-        let sequence = &facts.sequences[process];
-        sequence.place.get(&id).map(|place| sequence.items[*place].1)
-    }
-
     fn deliveries<'h>(&self, facts: &Broadcasts<'h>) -> Vec<&'h Delivery> {
         let named = |index: u64| facts.history.delivery(index);
-        let delivery_of = |process, id| OrderViolation::delivery_of(facts, process, id);
+        let delivery_of = |process, id| facts.delivery_of(process, id);
         let all = match *self {
             Self::Unknown { delivery } | Self::Early { delivery, .. } => vec![named(delivery)],
             Self::Repeated { first, again } => vec![named(first), named(again)],
-            Self::Order { first, then, here, there } => {
-                vec![
-                    delivery_of(here, first),
-                    delivery_of(here, then),
-                    delivery_of(there, then),
-                    delivery_of(there, first),
-                ]
-            }
+            Self::Order { first, then, here, there } => vec![
+                delivery_of(here, first),
+                delivery_of(here, then),
+                delivery_of(there, then),
+                delivery_of(there, first),
+            ],
             Self::Gap { missing, later, had, lacks } => {
                 vec![delivery_of(had, missing), delivery_of(had, later), delivery_of(lacks, later)]
             }
@@ -212,13 +197,13 @@ impl OrderViolation {
 
     fn story(&self, facts: &Broadcasts) -> String {
         let name = |id: MessageId| facts.name(id);
+        let sender = |id: MessageId| facts.messages[id].ops[0].node.as_deref().unwrap_or("?");
         let node = |process: ProcessId| match &facts.sequences[process] {
             sequence if sequence.life == 0 => sequence.node.to_owned(),
             sequence => format!("{} (started again {}×)", sequence.node, sequence.life),
         };
         let when = |process, id| {
-            OrderViolation::delivery_of(facts, process, id)
-                .map_or_else(String::new, |delivery| at(delivery.time_ns))
+            facts.delivery_of(process, id).map_or_else(String::new, |delivery| at(delivery.time_ns))
         };
         match *self {
             Self::Unknown { delivery } => {
@@ -252,25 +237,19 @@ impl OrderViolation {
                 let value = facts.history.delivery(first).map(|delivery| delivery.entry.value.plain());
                 format!("{node} delivered {} at {before} and again at {later}.", value.unwrap_or_default())
             }
-            Self::Order { first, then, here, there } => format!(
-                "{} delivered {} before {}, but {} delivered {} before {}.",
-                node(here),
-                name(first),
-                name(then),
-                node(there),
-                name(then),
-                name(first)
-            ),
-            Self::Gap { missing, later, had, lacks } => format!(
-                "{} delivered {} and then {}, but {} delivered {} (at {}) without ever having delivered {}.",
-                node(had),
-                name(missing),
-                name(later),
-                node(lacks),
-                name(later),
-                when(lacks, later),
-                name(missing)
-            ),
+            Self::Order { first, then, here, there } => {
+                let ([first, then], [here, there]) = ([first, then].map(name), [here, there].map(node));
+                format!(
+                    "{here} delivered {first} before {then}, but {there} delivered {then} before {first}."
+                )
+            }
+            Self::Gap { missing, later, had, lacks } => {
+                let when = when(lacks, later);
+                let ([missing, later], [had, lacks]) = ([missing, later].map(name), [had, lacks].map(node));
+                format!(
+                    "{had} delivered {missing} and then {later}, but {lacks} delivered {later} (at {when}) without ever having delivered {missing}."
+                )
+            }
             Self::Missing { message, had, lacks } => format!(
                 "{} delivered {} at {}; {} was there all along and never did.",
                 node(had),
@@ -299,26 +278,20 @@ impl OrderViolation {
                     }
                 )
             }
-            Self::Fifo { first, then, process } => format!(
-                "{} sent {} and after it {}, but {} delivered {} (at {}) before {}.",
-                facts.messages[first].ops[0].node.as_deref().unwrap_or("?"),
-                name(first),
-                name(then),
-                node(process),
-                name(then),
-                when(process, then),
-                name(first)
-            ),
-            Self::Causal { cause, then, process, .. } => format!(
-                "{} had delivered {} when it sent {}, but {} delivered {} (at {}) before {}.",
-                facts.messages[then].ops[0].node.as_deref().unwrap_or("?"),
-                name(cause),
-                name(then),
-                node(process),
-                name(then),
-                when(process, then),
-                name(cause)
-            ),
+            Self::Fifo { first, then, process } => {
+                let (sender, node, when) = (sender(first), node(process), when(process, then));
+                let [first, then] = [first, then].map(name);
+                format!(
+                    "{sender} sent {first} and after it {then}, but {node} delivered {then} (at {when}) before {first}."
+                )
+            }
+            Self::Causal { cause, then, process, .. } => {
+                let (sender, node, when) = (sender(then), node(process), when(process, then));
+                let [cause, then] = [cause, then].map(name);
+                format!(
+                    "{sender} had delivered {cause} when it sent {then}, but {node} delivered {then} (at {when}) before {cause}."
+                )
+            }
         }
     }
 }

@@ -3,7 +3,7 @@
 use super::judge::Anomaly;
 use super::streams::{Before, Got, Key, Stream, WriteId};
 use crate::findings::text::{at, brief, duration};
-use crate::{Cause, Run, Violation, hides_nodes};
+use crate::{Run, Violation, hides_nodes};
 use histories::history::{Delivery, History};
 use loads::watch::Promise;
 
@@ -39,16 +39,13 @@ pub fn of(run: &Run, key: &Key, anomaly: &Anomaly) -> Violation {
         history.op(*index).map(|op| op.invoked_ns).or_else(|| Some(history.delivery(*index)?.time_ns))
     };
     let [from_ns, to_ns] = [ops.first(), ops.last()].map(|index| index.and_then(time_ns).unwrap_or(0));
+    let story = story.strip_prefix("watcher").map_or_else(|| story.clone(), |rest| format!("Watcher{rest}"));
     Violation {
-        kind: anomaly.kind(),
         key: Some(key.name.to_owned()),
         nodes: if hides_nodes(history) { Vec::new() } else { histories::sorted(telling.nodes) },
-        story: story.strip_prefix("watcher").map_or_else(|| story.clone(), |rest| format!("Watcher{rest}")),
-        cause: Cause::none(),
         faults: history.faults_during(from_ns, to_ns),
         ops,
-        diagram: None,
-        details: None,
+        ..Violation::new(anomaly.kind(), story)
     }
 }
 

@@ -155,8 +155,7 @@ fn decode_kinds(field: &Field<'_>) -> Option<Vec<&'static FaultKind>> {
     let names: Vec<&'static str> = FAULTS.iter().map(|kind| kind.name).collect();
     let items = field.items(&format!("faults: {}", list(&names, "or")))?;
     if items.is_empty() {
-        field.fail("is empty", format!("expected some of {}", list(&names, "and")));
-        return None;
+        return field.refuse("is empty", format!("expected some of {}", list(&names, "and")));
     }
     let mut kinds: Vec<&'static FaultKind> = Vec::new();
     let mut fine = true;
@@ -187,8 +186,7 @@ fn decode_targets(field: &Field<'_>, nodes: &Roster) -> Option<Vec<Target>> {
     for item in &items {
         let target = Target::decode(item, nodes)?;
         if targets.contains(&target) {
-            item.fail("is in the list already", "each target once");
-            return None;
+            return item.refuse("is in the list already", "each target once");
         }
         targets.push(target);
     }
@@ -200,13 +198,11 @@ fn decode_lasting(field: &Field<'_>, long: Duration) -> Option<(Duration, Durati
     let Val::List(_) = field.node.val else { return field.duration(range).map(|lasting| (lasting, lasting)) };
     let items = field.items("two durations")?;
     let [shortest, longest] = items.as_slice() else {
-        field.fail("is not a pair of durations", "expected [shortest, longest]");
-        return None;
+        return field.refuse("is not a pair of durations", "expected [shortest, longest]");
     };
     let (low, high) = (shortest.duration(range.clone())?, longest.duration(range)?);
     if low > high {
-        longest.fail("is shorter than the shortest", "expected [shortest, longest]");
-        return None;
+        return longest.refuse("is shorter than the shortest", "expected [shortest, longest]");
     }
     Some((low, high))
 }
@@ -243,8 +239,8 @@ impl Chaos {
             // One random stream per fault, so that the draws of one do not affect the next.
             let rng = Rng::new(seed, &format!("chaos/{number}"));
             let mut draw = Draw { members: members::planned(nodes, schedule, at), ..Draw::new(nodes, rng) };
-            let fits = |kind: &'static FaultKind| self.draw_one(kind, &mut draw, at, until, schedule);
-            match first_that_fits(&deck, fits) {
+            let mut fits = |kind| self.draw_one(kind, &mut draw, at, until, schedule);
+            match deck.iter().enumerate().find_map(|(index, kind)| Some((index, fits(*kind)?))) {
                 Some((index, fault)) => {
                     deck.remove(index);
                     schedule.push(fault);
@@ -285,13 +281,6 @@ impl Chaos {
         }
         None
     }
-}
-
-fn first_that_fits(
-    deck: &[&'static FaultKind],
-    mut draw: impl FnMut(&'static FaultKind) -> Option<ScheduledFault>,
-) -> Option<(usize, ScheduledFault)> {
-    deck.iter().enumerate().find_map(|(index, kind)| Some((index, draw(kind)?)))
 }
 
 /// Whether a majority of nodes is neither down nor paused at any time during `fault`. Slow nodes count as up.

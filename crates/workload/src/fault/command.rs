@@ -59,11 +59,10 @@ impl Command {
         let limit = |field: Field<'_>| field.duration(Duration::from_millis(10)..=LONGEST);
         let (text, within) = (field.text()?, section.field("within").map_or(Some(WITHIN), limit)?);
         if text.trim().is_empty() {
-            field.fail(
+            return field.refuse(
                 "is empty",
                 if is_request { "expected a name" } else { "expected a program and its arguments" },
             );
-            return None;
         }
         Some(Self { text: text.to_owned(), is_request, within })
     }

@@ -39,10 +39,7 @@ pub fn fold<'a>(demands: impl IntoIterator<Item = (&'a Demand, bool)>) -> Desire
         match demand {
             Demand::Down { node, how } => {
                 let down = &mut desired.nodes.entry(node.clone()).or_default().down;
-                *down = Some(match (*down, *how) {
-                    (Some(HowDown::Kill), _) | (_, HowDown::Kill) => HowDown::Kill,
-                    _ => HowDown::Stop,
-                });
+                *down = down.filter(|down| *down == HowDown::Kill).or(Some(*how));
             }
             Demand::Paused { node } => desired.nodes.entry(node.clone()).or_default().paused = true,
             Demand::Slow { node, .. } => desired.nodes.entry(node.clone()).or_default().paused |= asleep,

@@ -32,10 +32,8 @@ impl Links {
 
     /// Decodes `from` and `to` of a fault's table.
     pub fn decode(section: &Section<'_>, nodes: &Roster) -> Option<Links> {
-        let target = |key| match section.field(key) {
-            Some(field) => Target::decode(&field, nodes),
-            None => Some(Target::All),
-        };
+        let target =
+            |key| section.field(key).map_or(Some(Target::All), |field| Target::decode(&field, nodes));
         let links = Links { from: target("from")?, to: target("to")? };
         let alone = |target: &Target| match target {
             Target::Role(role) if *role != Role::Followers => Some(role.name().to_owned()),
@@ -66,9 +64,7 @@ impl Links {
         (main, example): (&str, &str),
         decode: impl FnOnce(&Field<'_>, Option<&Section<'_>>) -> Option<T>,
     ) -> Option<(Links, T)> {
-        if !some_links(field, nodes) {
-            return None;
-        }
+        some_links(field, nodes)?;
         if !matches!(field.node.val, Val::Table(_)) {
             return Some((Links::ALL, decode(field, None)?));
         }
@@ -138,11 +134,10 @@ impl Fault for LinkFault {
     }
 }
 
-/// Whether the cluster has links; reports an error if not.
-pub fn some_links(field: &Field<'_>, nodes: &Roster) -> bool {
-    let some = nodes.len() >= 2;
-    if !some {
-        field.fail("needs a link, and one node has none", "expected a fault on the node");
+/// Reports an error if the cluster has no links.
+pub fn some_links(field: &Field<'_>, nodes: &Roster) -> Option<()> {
+    if nodes.len() < 2 {
+        return field.refuse("needs a link, and one node has none", "expected a fault on the node");
     }
-    some
+    Some(())
 }

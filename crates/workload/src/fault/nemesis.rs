@@ -51,6 +51,12 @@ pub struct Ineffective {
     pub why: String,
 }
 
+impl Ineffective {
+    fn of(fault: &ScheduledFault, why: String) -> Self {
+        Self { fault: Some(fault.id), label: fault.label.clone(), why }
+    }
+}
+
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 enum Task {
     Begin(usize),
@@ -408,10 +414,7 @@ impl<W: World> Nemesis<W> {
         let failing = failing.or(self.conclude_machines(fault, machines, &mut evidence, now));
         evidence.why_not.clone_from(&failing);
         self.record(fault, Edge::End, Some(failing.is_none()), evidence);
-        if let Some(why) = failing {
-            let ScheduledFault { id, label, .. } = &self.schedule[fault];
-            self.ineffective.push(Ineffective { fault: Some(*id), label: label.clone(), why });
-        }
+        self.ineffective.extend(failing.map(|why| Ineffective::of(&self.schedule[fault], why)));
     }
 
     fn turn(&mut self, fault: usize, now: Duration) {
@@ -435,16 +438,12 @@ impl<W: World> Nemesis<W> {
     /// machine processes may take long to stop.
     fn look_before_waking(&mut self, fault: usize) {
         let asleep = self.in_force.get(&fault).is_some_and(|state| state.asleep);
-        let stopped: Vec<String> = self.schedule[fault]
-            .demands
-            .iter()
-            .filter_map(|demand| match demand {
-                Demand::Slow { node, .. } if asleep => Some(node.clone()),
-                Demand::Paused { node } => Some(node.clone()),
-                _ => None,
-            })
-            .collect();
-        for node in stopped {
+        let stopped = self.schedule[fault].demands.iter().filter_map(|demand| match demand {
+            Demand::Slow { node, .. } if asleep => Some(node.clone()),
+            Demand::Paused { node } => Some(node.clone()),
+            _ => None,
+        });
+        for node in stopped.collect::<Vec<_>>() {
             let unseen = |state: &ActiveFault| !state.evidence.stopped.contains(&node);
             if self.in_force.get(&fault).is_some_and(unseen) && self.world.is_stopped(&node) {
                 self.note_stopped(&node);
@@ -563,12 +562,9 @@ impl<W: World> Nemesis<W> {
 
     /// Applies the difference between the current state and the fold over the faults in force.
     fn apply_demands(&mut self, now: Duration) {
-        let mut desired = {
-            let demands = self.in_force.iter().flat_map(|(fault, state)| {
-                self.schedule[*fault].demands.iter().map(move |demand| (demand, state.asleep))
-            });
-            fold(demands)
-        };
+        let mut desired = fold(self.in_force.iter().flat_map(|(fault, state)| {
+            self.schedule[*fault].demands.iter().map(move |demand| (demand, state.asleep))
+        }));
         for node in self.nodes.iter().filter(|node| node.is_held) {
             desired.nodes.entry(node.name.clone()).or_default().down.get_or_insert(HowDown::Stop);
         }

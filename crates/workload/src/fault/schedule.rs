@@ -139,10 +139,8 @@ fn decode_one<'a>(
         Some(field) => every(&field, at, lasting.filter(|_| kind.is_some()), load).map(Some),
         None => Some(None),
     };
-    let when = match section.field("when") {
-        Some(field) => field.word(When::WORDS).and_then(When::from_word),
-        None => Some(When::Due),
-    };
+    let when =
+        section.field("when").map_or(Some(When::Due), |field| When::from_word(field.word(When::WORDS)?));
     let when = when.filter(|when| match (&kind, &fault, nodes) {
         (Some((_, field)), Some(fault), Some(nodes)) => has_its_roles(&**fault, *when, field, nodes),
         _ => true,
@@ -215,26 +213,21 @@ fn point_out_settings(section: &Section<'_>, keys: &[Key], kind: &FaultKind) {
 fn draws(field: &Field<'_>, section: &Section<'_>) -> Option<u128> {
     let text = field.text()?;
     if text.len() != 32 || !text.bytes().all(|digit| digit.is_ascii_hexdigit()) {
-        field.fail(
+        return field.refuse(
             format!("is {text:?}"),
             "expected 32 hexadecimal digits, as `harness validate --expand` writes",
         );
-        return None;
     }
     if section.field("every").is_some() {
-        field.fail("would give each repetition the same targets", "expected either `draws` or `every`");
-        return None;
+        return field
+            .refuse("would give each repetition the same targets", "expected either `draws` or `every`");
     }
     u128::from_str_radix(text, 16).ok()
 }
 
 fn named<'a>(section: &Section<'a>, keys: &[Key]) -> Option<(&'static FaultKind, Field<'a>)> {
-    let mut named: Vec<(&'static FaultKind, Field<'a>)> = Vec::new();
-    for kind in FAULTS {
-        if let Some(field) = section.field(kind.name) {
-            named.push((kind, field));
-        }
-    }
+    let mut named: Vec<_> =
+        FAULTS.iter().filter_map(|kind| Some((*kind, section.field(kind.name)?))).collect();
     match named.as_slice() {
         [] => {
             let names: Vec<&str> = FAULTS.iter().map(|kind| kind.name).collect();
@@ -271,13 +264,14 @@ fn every(
 ) -> Option<Duration> {
     let every = field.duration(Duration::from_millis(10)..=LONGEST)?;
     if lasting == Some(None) {
-        field.fail("repeats a fault that is never lifted", "expected a `for` beside it");
-        return None;
+        return field.refuse("repeats a fault that is never lifted", "expected a `for` beside it");
     }
     let repeats = load.unwrap_or_default().saturating_sub(at?).as_nanos() / every.as_nanos();
     if repeats >= MAX_SCHEDULED as u128 {
-        field.fail(format!("repeats the fault {repeats} times"), format!("expected at most {MAX_SCHEDULED}"));
-        return None;
+        return field.refuse(
+            format!("repeats the fault {repeats} times"),
+            format!("expected at most {MAX_SCHEDULED}"),
+        );
     }
     Some(every)
 }
@@ -349,14 +343,14 @@ pub fn expand(
         let until = plan.lasting.map(|lasting| at + lasting).filter(|until| *until < load);
         let PlannedFault { kind, when, follows, optional: drawn, .. } = *plan;
         let fault = Occurrence { kind, at, until, when, follows, drawn }.expand(&plan.fault, &mut draw);
-        if let Some((title, expected)) = members::mistake(nodes, &schedule, &fault) {
-            if !drawn && !std::mem::replace(&mut is_told, true) {
-                plan.field.fail(title, expected);
-            }
-            schedule.push(fault);
-            continue;
+        let mistake = members::mistake(nodes, &schedule, &fault);
+        let changes_members = mistake.is_none() && members::changes(&fault).next().is_some();
+        if let Some((title, expected)) = mistake
+            && !drawn
+            && !std::mem::replace(&mut is_told, true)
+        {
+            plan.field.fail(title, expected);
         }
-        let changes_members = members::changes(&fault).next().is_some();
         schedule.push(fault);
         if changes_members {
             members = members::planned(nodes, &schedule, at);

@@ -51,15 +51,13 @@ impl Target {
                 "minority" if minority(nodes.with_clients) == 0 => {
                     let title =
                         format!("= \"minority\": a minority of {} nodes is nobody", nodes.with_clients);
-                    field.fail(title, "expected another target");
-                    None
+                    field.refuse(title, "expected another target")
                 }
                 "minority" => Some(Target::Minority),
                 "majority" => Some(Target::Majority),
                 "all" => Some(Target::All),
                 "follower" | "followers" if nodes.with_clients < 2 => {
-                    field.fail(format!("= {text:?}: of one node, none follows"), "expected another target");
-                    None
+                    field.refuse(format!("= {text:?}: of one node, none follows"), "expected another target")
                 }
                 // The roles of moments are not reserved, so a node may have such a name.
                 word if Role::from_name(word).is_some() && nodes.iter().all(|node| node != word) => {
@@ -175,11 +173,10 @@ fn in_group(field: &Field<'_>, words: &str, roster: &Roster) -> Option<Target> {
         } else {
             format!("the groups are {}", list(&names, "and"))
         };
-        field.fail(
+        return field.refuse(
             format!("names a group that does not exist: {group:?}"),
             did_you_mean(group, names.iter().copied(), &known),
         );
-        return None;
     };
     let target = match word {
         "one" => Ok(Target::One),
@@ -225,8 +222,7 @@ pub fn node(field: &Field<'_>, nodes: &Roster) -> Option<String> {
         return Some(text.to_owned());
     }
     if WORDS.contains(&text) {
-        field.fail(format!("= {text:?} is not a node"), format!("expected {}", list(nodes, "or")));
-        return None;
+        return field.refuse(format!("= {text:?} is not a node"), format!("expected {}", list(nodes, "or")));
     }
     let groups = nodes.groups.iter().map(|(name, _)| name);
     let words = nodes
@@ -255,8 +251,7 @@ pub fn node(field: &Field<'_>, nodes: &Roster) -> Option<String> {
 pub fn names(field: &Field<'_>, nodes: &Roster) -> Option<Vec<String>> {
     let items = field.items("nodes")?;
     if items.is_empty() {
-        field.fail("is empty", "expected at least one node");
-        return None;
+        return field.refuse("is empty", "expected at least one node");
     }
     let mut seen: Vec<String> = Vec::new();
     let mut fine = true;

@@ -68,8 +68,7 @@ fn decode(field: &Field<'_>, nodes: &Roster) -> Option<Box<dyn Fault>> {
         (bits, None) => HowDamaged::Flip(bits.unwrap_or(1)),
         (None, Some(by)) => HowDamaged::Truncate(by),
         (Some(_), Some(_)) => {
-            field.fail("has `flip` and `truncate`", "expected one of them");
-            return None;
+            return field.refuse("has `flip` and `truncate`", "expected one of them");
         }
     };
     Some(Box::new(CorruptFile { target: target?, path: path?, how }))

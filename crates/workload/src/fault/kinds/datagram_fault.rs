@@ -41,13 +41,8 @@ fn fault(links: Links, verb: &str, share: f64, impairment: Impairment) -> Box<dy
     if let Impairment::Reorder { within, .. } = impairment {
         settings.push(("within", show_duration(within).into()));
     }
-    Box::new(LinkFault {
-        links,
-        verb: format!("{verb} {percent}% on"),
-        rest: String::new(),
-        impairment,
-        settings,
-    })
+    let verb = format!("{verb} {percent}% on");
+    Box::new(LinkFault { links, verb, rest: String::new(), impairment, settings })
 }
 
 /// Decodes `verb = 0.1` for all links, or `verb = { from = "A", to = "B", share = 0.1 }`.

@@ -3,7 +3,7 @@
 use crate::fault::roster::Roster;
 use std::time::Duration;
 
-use serde_json::{Value as Json, json};
+use serde_json::json;
 
 use super::kind::{Fault, FaultKind};
 use crate::fault::Impairment;
@@ -18,7 +18,7 @@ pub(super) static DELAY: FaultKind = FaultKind {
     about: "Data on the links is delayed by a fixed time, plus up to `jitter`, in order.",
     needs: &[Capability::Links],
     decode,
-    schema,
+    schema: || json!({ "anyOf": [duration_schema(), table_schema(KEYS, &["by"])] }),
     draw: |draw, target| {
         let by = Duration::from_millis(draw.rng.between(50, 500));
         let jitter = Duration::from_millis(draw.rng.between(0, 50));
@@ -37,22 +37,13 @@ const KEYS: &[Key] = &[
     key("jitter", "the maximum random extra delay of each chunk", duration_schema),
 ];
 
-fn schema() -> Json {
-    json!({ "anyOf": [duration_schema(), table_schema(KEYS, &["by"])] })
-}
-
 fn fault(links: Links, by: Duration, jitter: Duration) -> Box<dyn Fault> {
     let upto = if jitter.is_zero() { String::new() } else { format!(" to {}", show_duration(by + jitter)) };
     let rest = format!(" by {}{upto}", show_duration(by));
     let mut settings = vec![("by", show_duration(by).into())];
     settings.extend((!jitter.is_zero()).then(|| ("jitter", show_duration(jitter).into())));
-    Box::new(LinkFault {
-        links,
-        verb: "delay".into(),
-        rest,
-        impairment: Impairment::Delay { by, jitter },
-        settings,
-    })
+    let impairment = Impairment::Delay { by, jitter };
+    Box::new(LinkFault { links, verb: "delay".into(), rest, impairment, settings })
 }
 
 fn decode(field: &Field<'_>, nodes: &Roster) -> Option<Box<dyn Fault>> {

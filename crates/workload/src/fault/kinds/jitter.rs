@@ -3,7 +3,7 @@
 use crate::fault::roster::Roster;
 use std::time::Duration;
 
-use serde_json::{Value as Json, json};
+use serde_json::json;
 
 use super::delay::LONGEST;
 use super::kind::{Fault, FaultKind};
@@ -19,26 +19,18 @@ pub(super) static JITTER: FaultKind = FaultKind {
     about: "Data on the links is delayed by a random time up to the given one, in order.",
     needs: &[Capability::Links],
     decode,
-    schema,
+    schema: || json!({ "anyOf": [duration_schema(), table_schema(KEYS, &["by"])] }),
     draw: |draw, target| fault(Links::from_target(target), Duration::from_millis(draw.rng.between(20, 300))),
     absent_for: None,
 };
 
 const KEYS: &[Key] = &[FROM, TO, key("by", "the maximum random delay of each chunk", duration_schema)];
 
-fn schema() -> Json {
-    json!({ "anyOf": [duration_schema(), table_schema(KEYS, &["by"])] })
-}
-
 fn fault(links: Links, by: Duration) -> Box<dyn Fault> {
     let rest = format!(" up to {}", show_duration(by));
-    Box::new(LinkFault {
-        links,
-        verb: "jitter".into(),
-        rest,
-        impairment: Impairment::Delay { by: Duration::ZERO, jitter: by },
-        settings: vec![("by", show_duration(by).into())],
-    })
+    let settings = vec![("by", show_duration(by).into())];
+    let impairment = Impairment::Delay { by: Duration::ZERO, jitter: by };
+    Box::new(LinkFault { links, verb: "jitter".into(), rest, impairment, settings })
 }
 
 fn decode(field: &Field<'_>, nodes: &Roster) -> Option<Box<dyn Fault>> {

@@ -76,19 +76,15 @@ enum Partition {
 }
 
 fn decode(field: &Field<'_>, nodes: &Roster) -> Option<Box<dyn Fault>> {
-    if !some_links(field, nodes) {
-        return None;
-    }
+    some_links(field, nodes)?;
     let partition = match &field.node.val {
         Val::List(_) => Partition::Groups(groups(field, nodes)?),
         Val::Table(_) => table(field, nodes)?,
         Val::Text(_) => match field.word(WORDS)? {
             "halves" => Partition::Halves,
             "random" => Partition::Random,
-            "bridge" => {
-                at_least_three(field, nodes, "a bridge")?.then_some(Partition::Bridge(Target::One))?
-            }
-            _ => at_least_three(field, nodes, "a ring")?.then_some(Partition::Ring)?,
+            "bridge" => at_least_three(field, nodes, "a bridge").and(Some(Partition::Bridge(Target::One)))?,
+            _ => at_least_three(field, nodes, "a ring").and(Some(Partition::Ring))?,
         },
         _ => return field.wrong_type("groups such as [[\"A\"], [\"B\", \"C\"]], a word or a table"),
     };
@@ -119,12 +115,21 @@ impl Fault for AlsoFromClients {
     }
 }
 
-fn at_least_three(field: &Field<'_>, nodes: &Roster, what: &str) -> Option<bool> {
-    let enough = nodes.len() >= 3;
-    if !enough {
-        field.fail(format!("is {what}, which needs at least 3 nodes"), "expected another partition");
+fn at_least_three(field: &Field<'_>, nodes: &Roster, what: &str) -> Option<()> {
+    if nodes.len() < 3 {
+        return field
+            .refuse(format!("is {what}, which needs at least 3 nodes"), "expected another partition");
     }
-    enough.then_some(true)
+    Some(())
+}
+
+fn is_one(target: &Target) -> bool {
+    match target {
+        Target::One => true,
+        Target::Role(role) => *role != Role::Followers,
+        Target::Names(names) => names.len() == 1,
+        _ => false,
+    }
 }
 
 fn groups(field: &Field<'_>, nodes: &Roster) -> Option<Vec<Vec<String>>> {
@@ -181,12 +186,7 @@ fn table(field: &Field<'_>, nodes: &Roster) -> Option<Partition> {
         let Some(with) = section.field("with") else { return Some(Partition::Isolate(target)) };
         with.word(COMPANY)?;
         let minority = minority(nodes.len());
-        let one = match &target {
-            Target::One => true,
-            Target::Role(role) => *role != Role::Followers,
-            Target::Names(names) => names.len() == 1,
-            _ => false,
-        };
+        let one = is_one(&target);
         if minority == 0 || !one {
             let title = if one { "needs at least 3 nodes" } else { "gives company to one node only" };
             return with.refuse(title, "expected isolate = \"leader\", or one node, of at least three");
@@ -199,11 +199,7 @@ fn table(field: &Field<'_>, nodes: &Roster) -> Option<Partition> {
     if let Some(field) = section.field("bridge") {
         at_least_three(&field, nodes, "a bridge")?;
         let target = Target::decode(&field, nodes)?;
-        let role = matches!(&target, Target::Role(role) if *role != Role::Followers);
-        if !role
-            && !matches!(&target, Target::One)
-            && !matches!(&target, Target::Names(names) if names.len() == 1)
-        {
+        if !is_one(&target) {
             return field.refuse("is not one node", "expected one node, or \"one\"");
         }
         return Some(Partition::Bridge(target));

@@ -57,11 +57,8 @@ struct PowerLoss {
 
 fn decode(field: &Field<'_>, nodes: &Roster) -> Option<Box<dyn Fault>> {
     if !matches!(field.node.val, Val::Table(_)) {
-        return Some(Box::new(PowerLoss {
-            target: Target::decode(field, nodes)?,
-            is_torn: false,
-            at_call: None,
-        }));
+        let target = Target::decode(field, nodes)?;
+        return Some(Box::new(PowerLoss { target, is_torn: false, at_call: None }));
     }
     let section = field.section(&field.path, KEYS)?;
     let target = node(&section, nodes);

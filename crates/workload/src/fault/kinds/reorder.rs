@@ -3,8 +3,6 @@
 use crate::fault::roster::Roster;
 use std::time::Duration;
 
-use serde_json::Value as Json;
-
 use super::datagram_fault;
 use super::kind::{Fault, FaultKind};
 use crate::fault::Impairment;
@@ -18,7 +16,7 @@ pub(super) static REORDER: FaultKind = FaultKind {
     about: "A share of the datagrams on the links is held back until later ones have overtaken it.",
     needs: &[Capability::Messages],
     decode,
-    schema,
+    schema: || datagram_fault::schema_of(KEYS),
     draw: |draw, target| {
         datagram_fault::draw_any(draw, target, "reorder", |share| Impairment::Reorder {
             share,
@@ -38,17 +36,11 @@ const KEYS: &[Key] = &[
     key("within", "how long a datagram waits to be overtaken at most (default 100ms)", duration_schema),
 ];
 
-fn schema() -> Json {
-    datagram_fault::schema_of(KEYS)
-}
-
 fn decode(field: &Field<'_>, nodes: &Roster) -> Option<Box<dyn Fault>> {
     datagram_fault::decode_with(field, nodes, "reorder", KEYS, |share, section| {
         let range = Duration::from_millis(1)..=Duration::from_secs(600);
-        let within = match section.and_then(|section| section.field("within")) {
-            Some(field) => field.duration(range)?,
-            None => WITHIN,
-        };
+        let within = section.and_then(|section| section.field("within"));
+        let within = within.map_or(Some(WITHIN), |field| field.duration(range))?;
         Some(Impairment::Reorder { share, within })
     })
 }

@@ -1,11 +1,12 @@
 //! `reset`: resets connections, as a firewall does that has lost its state.
 
 use crate::fault::roster::Roster;
-use serde_json::{Value as Json, json};
+use serde_json::json;
 
 use super::kind::{Effect, Fault, FaultKind};
 use crate::fault::draw::Draw;
 use crate::fault::links::{FROM, Links, TO, some_links};
+use crate::fault::shapes::between;
 use crate::fault::target::Target;
 use crate::fault::{Demand, Impairment};
 use checks::Capability;
@@ -16,16 +17,12 @@ pub(super) static RESET: FaultKind = FaultKind {
     about: "Connections on the links are reset, and new ones too while it is in force.",
     needs: &[Capability::Messages],
     decode,
-    schema,
+    schema: || json!({ "anyOf": [Target::schema(), table_schema(KEYS, &[])] }),
     draw: |_, target| Box::new(Reset::Touching(target)),
     absent_for: None,
 };
 
 const KEYS: &[Key] = &[FROM, TO];
-
-fn schema() -> Json {
-    json!({ "anyOf": [Target::schema(), table_schema(KEYS, &[])] })
-}
 
 #[derive(Debug)]
 enum Reset {
@@ -35,9 +32,7 @@ enum Reset {
 }
 
 fn decode(field: &Field<'_>, nodes: &Roster) -> Option<Box<dyn Fault>> {
-    if !some_links(field, nodes) {
-        return None;
-    }
+    some_links(field, nodes)?;
     if !matches!(field.node.val, Val::Table(_)) {
         return Some(Box::new(Reset::Touching(Target::decode(field, nodes)?)));
     }
@@ -51,16 +46,11 @@ impl Fault for Reset {
             Reset::On(links) => links.effect(draw, "reset", "", Impairment::Reset, &[]),
             Reset::Touching(target) => {
                 let chosen = target.draw(draw);
+                let alone: Vec<_> = draw.nodes.iter().map(|node| vec![node.clone()]).collect();
                 let mut demands = Vec::new();
-                for from in draw.nodes {
-                    for to in draw.nodes {
-                        if from != to && (chosen.contains(from) || chosen.contains(to)) {
-                            demands.push(Demand::Link {
-                                from: from.clone(),
-                                to: to.clone(),
-                                impairment: Impairment::Reset,
-                            });
-                        }
+                for (from, to) in between(&alone) {
+                    if chosen.contains(&from) || chosen.contains(&to) {
+                        demands.push(Demand::Link { from, to, impairment: Impairment::Reset });
                     }
                 }
                 let all = chosen.len() == draw.nodes.len();

@@ -88,13 +88,7 @@ impl Fault for Run {
             };
         };
         let words = fault.command.text.split_whitespace().collect::<Vec<_>>().join(" ");
-        let what = match name {
-            Some(name) => name.clone(),
-            None if words.chars().count() > LABEL_CHARS => {
-                format!("`{}…`", words.chars().take(LABEL_CHARS).collect::<String>())
-            }
-            None => format!("`{words}`"),
-        };
+        let what = name.clone().unwrap_or_else(|| format!("`{}`", checks::cut(&words, LABEL_CHARS)));
         keys.extend(
             name.as_ref().map_or_else(|| fault.written(), |name| vec![("name", name.as_str().into())]),
         );

@@ -3,7 +3,7 @@
 use crate::fault::roster::Roster;
 use std::time::Duration;
 
-use serde_json::{Value as Json, json};
+use serde_json::json;
 
 use super::kind::{Effect, Fault, FaultKind, node, table};
 use crate::fault::Demand;
@@ -19,8 +19,10 @@ pub(super) static SLOW: FaultKind = FaultKind {
     about: "The node runs only a share of the time: it is stopped and continued once each period.",
     needs: &[Capability::Processes],
     decode,
-    schema,
-    draw: draw_any,
+    schema: || json!({ "anyOf": [Target::schema(), table_schema(KEYS, &["node"])] }),
+    draw: |draw, target| {
+        Box::new(Slow { target, running: draw.rng.between(1, 5) as f64 / 10.0, period: PERIOD })
+    },
     absent_for: None,
 };
 
@@ -36,10 +38,6 @@ const KEYS: &[Key] = &[
     ),
     key("period", "the length of one cycle (default 100ms)", duration_schema),
 ];
-
-fn schema() -> Json {
-    json!({ "anyOf": [Target::schema(), table_schema(KEYS, &["node"])] })
-}
 
 #[derive(Debug)]
 struct Slow {
@@ -60,10 +58,6 @@ fn decode(field: &Field<'_>, nodes: &Roster) -> Option<Box<dyn Fault>> {
     let range = Duration::from_millis(10)..=Duration::from_secs(60);
     let period = section.field("period").map_or(Some(PERIOD), |field| field.duration(range));
     Some(Box::new(Slow { target: target?, running: running?, period: period? }))
-}
-
-fn draw_any(draw: &mut Draw<'_>, target: Target) -> Box<dyn Fault> {
-    Box::new(Slow { target, running: draw.rng.between(1, 5) as f64 / 10.0, period: PERIOD })
 }
 
 impl Fault for Slow {

@@ -15,7 +15,7 @@ pub(super) static THROTTLE: FaultKind = FaultKind {
     about: "The links carry at most the given number of bytes a second.",
     needs: &[Capability::Messages],
     decode,
-    schema,
+    schema: || json!({ "anyOf": [rate_schema(), table_schema(KEYS, &["rate"])] }),
     draw: |draw, target| fault(Links::from_target(target), draw.rng.between(2, 32) << 10),
     absent_for: None,
 };
@@ -26,20 +26,11 @@ fn rate_schema() -> Json {
     json!({ "type": "string", "pattern": "^\\s*[0-9]+(\\.[0-9]+)?\\s*([kKMGmg][iI]?)?[bB](/s|/sec)?\\s*$" })
 }
 
-fn schema() -> Json {
-    json!({ "anyOf": [rate_schema(), table_schema(KEYS, &["rate"])] })
-}
-
 fn fault(links: Links, rate: u64) -> Box<dyn Fault> {
     let shown = format!("{}/s", show_size(rate));
     let (rest, settings) = (format!(" to {shown}"), vec![("rate", shown.into())]);
-    Box::new(LinkFault {
-        links,
-        verb: "throttle".into(),
-        rest,
-        impairment: Impairment::Throttle { rate },
-        settings,
-    })
+    let impairment = Impairment::Throttle { rate };
+    Box::new(LinkFault { links, verb: "throttle".into(), rest, impairment, settings })
 }
 
 fn decode(field: &Field<'_>, nodes: &Roster) -> Option<Box<dyn Fault>> {

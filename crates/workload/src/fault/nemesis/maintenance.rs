@@ -134,9 +134,7 @@ impl<W: World> Nemesis<W> {
         let evidence = Evidence { why_not: job.failure.clone(), ..job.evidence.clone() };
         self.record(job.fault, Edge::End, Some(job.failure.is_none()), evidence);
         let scheduled = &self.schedule[job.fault];
-        let ineffective =
-            |why| Ineffective { fault: Some(scheduled.id), label: scheduled.label.clone(), why };
-        self.ineffective.extend(job.failure.take().map(ineffective));
+        self.ineffective.extend(job.failure.take().map(|why| Ineffective::of(scheduled, why)));
         false
     }
 
@@ -322,10 +320,9 @@ impl<W: World> Nemesis<W> {
             }
             None if now < job.retry_at => return Progress::Waiting,
             None => {
-                let at = if variable.is_some() {
-                    self.member_to_ask(name, job.attempts)
-                } else {
-                    Some(name.to_owned())
+                let at = match variable {
+                    Some(_) => self.member_to_ask(name, job.attempts),
+                    None => Some(name.to_owned()),
                 };
                 let is_free = |at: &String| {
                     self.jobs.iter().all(|other| other.running.as_ref().is_none_or(|it| it.0 != *at))

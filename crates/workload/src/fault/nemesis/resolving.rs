@@ -155,16 +155,12 @@ impl<W: World> Nemesis<W> {
         let scheduled = &mut self.schedule[fault];
         scheduled.target.clear();
         scheduled.demands.clear();
-        let (id, label, drawn) = (scheduled.id, scheduled.label.clone(), scheduled.drawn);
+        let drawn = scheduled.drawn;
         self.record(fault, Edge::Begin, None, Evidence::default());
         let (aimless, drawn, why_not) = (Some(true), Some(drawn), Some(why.clone()));
-        self.record(
-            fault,
-            Edge::End,
-            Some(false),
-            Evidence { aimless, drawn, why_not, ..Evidence::default() },
-        );
-        self.ineffective.push(Ineffective { fault: Some(id), label, why });
+        let evidence = Evidence { aimless, drawn, why_not, ..Evidence::default() };
+        self.record(fault, Edge::End, Some(false), evidence);
+        self.ineffective.push(Ineffective::of(&self.schedule[fault], why));
     }
 
     /// The nodes' current roles, or why they are unknown. A node that is down or stopped is not considered

@@ -133,16 +133,12 @@ struct Columns {
 
 impl Columns {
     fn value(&mut self, value: &Value) {
-        let text = |columns: &mut Self, text: &str| {
-            let id = columns.texts.id(text, VALUE_WIDTH);
-            columns.value.push(2 + (id << 1));
-        };
         match value {
             Value::Nil => self.value.push(0),
             Value::Number(Number::Int(int)) if int.unsigned_abs() < EXACT / 2 => {
                 self.value.push(1 + (zigzag(*int) << 1));
             }
-            other => text(self, &other.to_string()),
+            other => self.value.push(2 + (self.texts.id(&other.to_string(), VALUE_WIDTH) << 1)),
         }
     }
 
@@ -184,8 +180,7 @@ impl Columns {
             Some(_) => 2,
         };
         self.who(op.process + 1, op.node.as_deref(), &op.f, op.outcome, version);
-        let key = self.keys.id_or_none(op.key.as_deref(), VALUE_WIDTH);
-        self.key.push(key);
+        self.key.push(self.keys.id_or_none(op.key.as_deref(), VALUE_WIDTH));
         match (&op.snapshot, &op.entries) {
             _ if custom => match (CUSTOM.describe)(op, &[]) {
                 Value::Text(words) => self.value(&Value::Json(words)),
@@ -201,18 +196,14 @@ impl Columns {
         }
         if let Some(found) = &op.version {
             if version == 2 {
-                let origin = self.origins.id(&found.origin, VALUE_WIDTH);
-                self.origin.push(origin);
+                self.origin.push(self.origins.id(&found.origin, VALUE_WIDTH));
             }
             match found.ts {
                 Number::Int(int) if int.unsigned_abs() < EXACT / 4 => {
                     self.ts.push(zigzag(int - self.last_ts) << 1);
                     self.last_ts = int;
                 }
-                other => {
-                    let id = self.texts.id(&other.to_string(), VALUE_WIDTH);
-                    self.ts.push((id << 1) | 1);
-                }
+                other => self.ts.push((self.texts.id(&other.to_string(), VALUE_WIDTH) << 1) | 1),
             }
         }
         if let Some(error) = &op.error {
@@ -229,14 +220,11 @@ impl Columns {
         self.moment(delivery.time_ns, Some(delivery.time_ns), delivery.index);
         let process = delivery.subscriber.map_or(0, |process| process + 1);
         self.who(process, Some(&delivery.node), "deliver", Outcome::Ok, 0);
-        let key = self.keys.id_or_none(delivery.key.as_deref(), VALUE_WIDTH);
-        self.key.push(key);
+        self.key.push(self.keys.id_or_none(delivery.key.as_deref(), VALUE_WIDTH));
         self.value(&delivery.entry.value);
         self.rows += 1;
     }
-}
 
-impl Columns {
     fn row(&mut self, row: Row<'_>, custom: bool) {
         match row {
             Row::Op(op) => self.op(op, custom),

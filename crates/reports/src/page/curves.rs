@@ -127,12 +127,8 @@ fn svg(axes: &Axes<'_>, curves: &[Curve], is_narrow: bool) -> String {
 pub(super) fn staleness(results: &Results) -> Option<Drawing> {
     let stats = &results.measured(Measures::Staleness)?.stats;
     let by_age = |stats: &Json| stats.get("by_age").and_then(Json::as_array).cloned();
-    let mut levels: Vec<(String, Vec<Json>)> = match stats.get("levels").and_then(Json::as_object) {
-        Some(levels) => {
-            levels.iter().filter_map(|(name, stats)| Some((clean(name), by_age(stats)?))).collect()
-        }
-        None => Vec::new(),
-    };
+    let levels = stats.get("levels").and_then(Json::as_object).into_iter().flatten();
+    let mut levels: Vec<_> = levels.filter_map(|(name, stats)| Some((clean(name), by_age(stats)?))).collect();
     if levels.is_empty() {
         levels.push((Level::Plain.to_string(), stats.get("by_age").and_then(Json::as_array)?.clone()));
     }

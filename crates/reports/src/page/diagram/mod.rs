@@ -161,13 +161,9 @@ fn lane_names(story: &Story) -> Vec<String> {
     let mut names = Vec::new();
     for node in histories::sorted(own.iter().copied().chain(of_ops)).into_iter().map(Some).chain([None]) {
         let clients = story.ops.iter().filter(|op| op.node.as_ref() == node).map(lane);
-        for name in clients.chain(node.filter(|node| own.contains(node)).cloned()) {
-            if !names.contains(&name) {
-                names.push(name);
-            }
-        }
+        names.extend(clients.chain(node.filter(|node| own.contains(node)).cloned()));
     }
-    names
+    histories::unique(names).collect()
 }
 
 fn lane_name(name: &str) -> String {

@@ -5,6 +5,7 @@ use std::fmt::Write as _;
 use serde_json::Value as Json;
 
 use super::story::{Arrow, Story};
+use crate::page::axes::svg_start;
 use crate::page::html::{arrowhead, escape, shown};
 use crate::results::{HeldRow, ProofRow, ViolationRow};
 use crate::style::{clean, one_line};
@@ -41,8 +42,7 @@ fn value_of(op: &ProofRow) -> String {
 /// The start tag of a drawing.
 pub(super) fn opening(class: &str, violation: &ViolationRow, (width, height): (f64, f64)) -> String {
     let about = format!("Space-time diagram of {}: {}", violation.kind, violation.story);
-    let about = escape(&one_line(&clean(&about), 300));
-    format!("<svg class=\"{class}\" viewBox=\"0 0 {width} {height}\" role=\"img\" aria-label=\"{about}\">")
+    svg_start(class, [width, height], &one_line(&clean(&about), 300))
 }
 
 /// The name of an operation's line: its client, or the node that did it on its own.
@@ -115,18 +115,13 @@ pub(super) fn op_class(op: &ProofRow, story: &Story) -> String {
 
 pub(super) fn op_label(op: &ProofRow, story: &Story) -> String {
     if op.is_transaction() {
-        return format!(
-            "T{}{}",
-            op.op,
-            if op.outcome == "ok" { String::new() } else { format!(" ({})", op.outcome) }
-        );
+        let outcome = if op.outcome == "ok" { String::new() } else { format!(" ({})", op.outcome) };
+        return format!("T{}{outcome}", op.op);
     }
     let shown = match (op.spec().effect, &*op.outcome) {
         (Effect::Removes, "ok") => String::new(),
         (Effect::Replaces | Effect::Adds, "info") | (_, "ok") => format!(" {}", value_of(op)),
-        (_, outcome) if !op.value.is_null() => {
-            format!(" {} ({outcome})", value_of(op))
-        }
+        (_, outcome) if !op.value.is_null() => format!(" {} ({outcome})", value_of(op)),
         (_, outcome) => format!(" ({outcome})"),
     };
     let stamp = op.version.as_ref().map(|found| format!(" · {}", version(found))).unwrap_or_default();

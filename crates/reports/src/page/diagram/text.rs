@@ -27,6 +27,13 @@ struct Event {
     value: String,
 }
 
+impl Event {
+    /// One without a value.
+    fn plain(node: &str, at_ms: f64, what: &'static str) -> Self {
+        Event { node: node.to_owned(), at_us: us(at_ms), what, value: String::new() }
+    }
+}
+
 /// Which node took, got, refused or missed the values that a violation is about. `None` if the links and the nodes' lives show
 /// nothing of that, or if it is too wide.
 pub fn in_text(run: &Run, violation: &ViolationRow) -> Option<String> {
@@ -43,12 +50,7 @@ pub fn in_text(run: &Run, violation: &ViolationRow) -> Option<String> {
         && write.outcome == "ok"
         && is_publication(write)
     {
-        events.push(Event {
-            node: node.clone(),
-            at_us: us(returned_ms),
-            what: "acknowledged",
-            value: String::new(),
-        });
+        events.push(Event::plain(node, returned_ms, "acknowledged"));
     }
     let known = events.len();
     // In a chat, receipt is not yet delivery.
@@ -66,13 +68,7 @@ pub fn in_text(run: &Run, violation: &ViolationRow) -> Option<String> {
     for write in story.ops.iter().filter(|op| op.spec().writes() && !op.spec().sends()) {
         let others = nodes.iter().filter(|node| write.node.as_deref() != Some(**node));
         let away = others.filter_map(|node| Some((node, away(history, node, write.invoked_ms)?)));
-        let away = away.map(|(node, what)| Event {
-            node: (*node).to_owned(),
-            at_us: us(write.invoked_ms),
-            what,
-            value: String::new(),
-        });
-        events.extend(away.collect::<Vec<_>>());
+        events.extend(away.map(|(node, what)| Event::plain(node, write.invoked_ms, what)));
     }
     if events.len() == known {
         return None;

@@ -51,13 +51,11 @@ impl LimitWatch {
         if !processes().any(|process| is_watched(process.confinement.limits)) {
             return Ok(None);
         }
-        let over = Arc::new(AtomicBool::new(false));
+        let (over, struck) = (Arc::<AtomicBool>::default(), Arc::<AtomicBool>::default());
         let usage = |limits| NodeUsage { limits, ..NodeUsage::default() };
         let nodes =
             processes().map(|process| (process.id.clone(), usage(process.confinement.limits))).collect();
-        let (shared, done) = (Arc::clone(shared), Arc::clone(&over));
-        let struck = Arc::new(AtomicBool::new(false));
-        let strikes = Arc::clone(&struck);
+        let (shared, done, strikes) = (Arc::clone(shared), Arc::clone(&over), Arc::clone(&struck));
         let thread = std::thread::Builder::new()
             .name("limits".into())
             .spawn(move || watch(&shared, nodes, &done, &strikes))?;

@@ -185,9 +185,7 @@ fn fill_directory(node: &NodePlan, options: &Options) -> Result<(), SetupError> 
 /// Has forbidden lines recorded by the threads that read the node's output, so that none is missed when the run ends.
 fn forbid_in_log(node: &NodePlan, cluster: &Cluster, recorder: &Arc<Recorder>) {
     let (recorder, id) = (Arc::clone(recorder), node.process.id.clone());
-    let record = move |line| {
-        recorder.forbidden(&id, &line);
-    };
+    let record = move |line| _ = recorder.forbidden(&id, &line);
     let forbidden = Forbidden { patterns: node.forbid_in_log.clone(), listener: Box::new(record) };
     cluster.forbid_in_log(&node.process.id, forbidden);
 }

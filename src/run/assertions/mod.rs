@@ -53,9 +53,9 @@ impl AssertionWatch {
         for NodePlan { process, .. } in
             plan.nodes.iter().filter(|node| !node.process.confinement.assertions.is_empty())
         {
-            [&process.id, &files::commands(&process.id)]
-                .into_iter()
-                .try_for_each(|writer| create(writer, writer))?;
+            for writer in [&process.id, &files::commands(&process.id)] {
+                create(writer, writer)?;
+            }
         }
         for number in plan.program.iter().flat_map(|program| 0..program.count) {
             create(&files::client(number), CLIENTS)?;

@@ -174,10 +174,6 @@ impl<'a> Rig<'a> {
         programs::start(&self.system, self.options).map_err(|failure| told(&failure))
     }
 
-    fn record_fault(&self, f: &str, fault: u64, edge: Edge, label: &str) {
-        record_fault(self.shared(), f, fault, edge, label);
-    }
-
     /// Ends a life whose part of the history begins at `offset`. `is_noted`: whether the end of its process has been recorded.
     fn end(&mut self, offset: u64, is_noted: bool, unready: Option<Failure>) -> Result<Lived, String> {
         let (shared, node) = (self.shared(), self.node());

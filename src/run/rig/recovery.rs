@@ -6,7 +6,7 @@ use std::time::{Duration, Instant};
 use tracer::record::Files;
 use tracer::{Counts, Loss};
 
-use super::{Lived, Rig};
+use super::{Lived, Rig, record_fault};
 use crate::run::settle::LastLook;
 use clients::load;
 use histories::history::machine::MachineEvidence;
@@ -92,10 +92,10 @@ impl Rig<'_> {
             self.phase(Phase::Main);
         }
         for open in before.faults.iter().filter(|fault| fault.ended_ns.is_none()) {
-            self.record_fault(&open.f, open.id, Edge::End, &open.label);
+            record_fault(shared, &open.f, open.id, Edge::End, &open.label);
         }
         let (id, label) = (before.faults.len() as u64, format!("power loss of {node}"));
-        self.record_fault("power-loss", id, Edge::Begin, &label);
+        record_fault(shared, "power-loss", id, Edge::Begin, &label);
         if let Some(life) =
             before.lives.get(node).and_then(|lives| lives.last()).filter(|life| life.ended_ns.is_none())
         {
@@ -104,7 +104,7 @@ impl Rig<'_> {
         }
         let seen = shared.machines.evidence(node, loss, counts, shared.targets.written(), epoch);
         shared.recorder.machine(&MachineEvidence { of_fault: id, node: node.to_owned(), seen });
-        self.record_fault("power-loss", id, Edge::End, &label);
+        record_fault(shared, "power-loss", id, Edge::End, &label);
     }
 }
 

@@ -33,21 +33,18 @@ async fn settle(
     subscribers: Option<&Subscribers>,
 ) -> Option<Settled> {
     let shared = waiting.shared;
+    let finals = || plan.final_ops(&written_keys(shared, plan));
     match workload.load.kind.replica {
         Replica::Nothing => {
             let compares =
                 workload.checks.iter().any(|(name, _)| workload.check_needs(name, Need::SameReads));
             caught_up::settle(waiting, plan, compares).await
         }
-        Replica::Answers => {
-            answers::settle(waiting, workload.load.kind, &plan.final_ops(&written_keys(shared, plan))).await
-        }
+        Replica::Answers => answers::settle(waiting, workload.load.kind, &finals()).await,
         Replica::Deliveries => {
             waiting.until(POLL, async |_| delivered(shared, workload.cluster.own_messages)).await
         }
-        Replica::Drained => {
-            drained::settle(waiting, plan, &plan.final_ops(&written_keys(shared, plan))).await
-        }
+        Replica::Drained => drained::settle(waiting, plan, &finals()).await,
         Replica::Logs => {
             logs::settle(waiting, &plan.final_ops(&shared.targets.all_keys(plan.topics())), subscribers).await
         }

@@ -21,6 +21,7 @@ const MAX_SYNC_TIMES: usize = 100_000;
 /// `FS_SYNC_FL` (linux/fs.h).
 const ALWAYS_SYNCED: libc::c_long = 8;
 
+#[derive(Default)]
 pub(super) struct Contents {
     files: HashMap<Inode, Dirty>,
     max_files: usize,
@@ -38,15 +39,7 @@ pub(super) struct Contents {
 
 impl Contents {
     pub(super) fn new(max_files: usize) -> Self {
-        Self {
-            files: HashMap::new(),
-            max_files,
-            saved_bytes: 0,
-            promises: Default::default(),
-            promised: 0,
-            last_synced: HashMap::new(),
-            all_synced: None,
-        }
+        Self { max_files, ..Self::default() }
     }
 
     pub(super) fn path(&self, inode: Inode) -> Option<&Path> {

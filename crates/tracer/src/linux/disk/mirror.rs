@@ -30,6 +30,7 @@ struct Held {
     path: PathBuf,
 }
 
+#[derive(Default)]
 pub(super) struct Mirror {
     root: PathBuf,
     recording: Recording,
@@ -47,17 +48,7 @@ pub(super) struct Mirror {
 impl Mirror {
     /// `files` are there, below `root`.
     pub(super) fn new(root: PathBuf, files: &Files) -> io::Result<Self> {
-        let mut mirror = Self {
-            root,
-            recording: Recording::default(),
-            now: Tree::default(),
-            ids: HashMap::new(),
-            held: HashMap::new(),
-            fixed: HashMap::new(),
-            mapped: BTreeSet::new(),
-            touched: BTreeSet::new(),
-            weight: 0,
-        };
+        let mut mirror = Self { root, ..Self::default() };
         for (path, entry) in &files.0 {
             let (folder, name) = mirror.place(path)?;
             let object = match entry {

@@ -76,7 +76,7 @@ fn a_failure_is_proved_early_unless_the_workload_allows_it() {
     let text = seen(history("disk"), (50, "A"), "always", "x", Some(false)).text();
     let proved = [None, Some(("assertions", CheckMode::Reported))].map(|asked| {
         let record = RunRecord::read_from(text.as_bytes(), Path::new("h"), None).unwrap();
-        early::proved(asked, &early::Awaited::default(), record).map(|proved| proved.kind)
+        early::proved(asked, &early::Awaited::default(), record).first().map(|proved| proved.kind)
     });
     assert_eq!(proved, [Some("assertion-failed"), None]);
 }

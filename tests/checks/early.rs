@@ -40,7 +40,9 @@ fn first_proof(name: &str, text: &str, asked: &[(&str, CheckMode)], cuts: usize)
         let so_far = main[..length].concat();
         // One at a time, so that no check hides behind another.
         for (one, (.., result)) in asked.iter().zip(&whole) {
-            let Some(proof) = proved([*one], &Awaited::default(), record(&so_far)) else { continue };
+            let Some(proof) = proved([*one], &Awaited::default(), record(&so_far)).into_iter().next() else {
+                continue;
+            };
             assert_eq!(
                 result.verdict,
                 Verdict::Invalid,

@@ -1,13 +1,16 @@
 //! Judges a run that is still going on, by the same checks as in its end. Operations that are open count as unknown.
 
-use crate::{CheckMode, Run, Verdict, Violation, assertions, judge, kinds};
+use crate::judge::find_violations;
+use crate::{CheckMode, Run, Scope, Verdict, Violation, assertions, kinds};
 use loads::RunRecord;
 
 /// A violation that the whole history will have too.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Proved {
     pub check: String,
+    pub scope: Scope,
     pub kind: &'static str,
+    pub key: Option<String>,
     /// What went wrong, as the headline of a report says it.
     pub headline: String,
 }
@@ -39,24 +42,27 @@ pub fn is_due(name: &str) -> bool {
     crate::find(name).is_some_and(|check| check.timeless || !check.of_whole_run)
 }
 
-/// The most basic `awaited` violation in `record`, the history so far, that makes a run with these checks invalid.
+/// The `awaited` violations in `record`, the history so far, that make a run with these checks invalid; the most basic first.
 pub fn proved<'a>(
     asked: impl IntoIterator<Item = (&'a str, CheckMode)>,
     awaited: &Awaited,
     mut record: RunRecord,
-) -> Option<Proved> {
+) -> Vec<Proved> {
     trust_open_faults(&mut record);
     let (run, mut asked) = (Run::prepared(&mut record), Vec::from_iter(asked));
     asked.extend(assertions::implied(&run, asked.iter().map(|(name, _)| *name)));
-    let asked = asked.into_iter().filter(|(name, mode)| {
+    asked.retain(|(name, mode)| {
         mode.forbids_violations() && is_due(name) && awaited.check.as_ref().is_none_or(|check| check == name)
     });
-    let checked = judge(asked, &run);
+    let checked = find_violations(&asked, &run);
     let invalid = checked.iter().filter(|(.., result)| result.verdict == Verdict::Invalid);
-    let found = invalid.flat_map(|(check, _, result)| {
-        result.violations.iter().filter(|it| awaited.has(it)).map(move |it| (check, it.kind))
-    });
-    let (check, kind) =
-        found.filter_map(|(check, kind)| Some((check, kinds::of(kind)?))).min_by_key(|it| it.1.rank)?;
-    Some(Proved { check: check.clone(), kind: kind.name, headline: kind.headline(&[check], None) })
+    let found = invalid.flat_map(|(check, _, result)| result.violations.iter().map(move |it| (check, it)));
+    let ranked = |(check, violation): (&String, &Violation)| {
+        let (kind, scope) = (kinds::of(violation.kind)?, crate::find(check)?.scope);
+        let (key, headline) = (violation.key.clone(), kind.headline(&[check], None));
+        Some((kind.rank, Proved { check: check.clone(), scope, kind: kind.name, key, headline }))
+    };
+    let mut found = Vec::from_iter(found.filter(|(_, it)| awaited.has(it)).filter_map(ranked));
+    found.sort_by_key(|(rank, _)| *rank);
+    found.into_iter().map(|(_, proved)| proved).collect()
 }

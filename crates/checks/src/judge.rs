@@ -23,10 +23,19 @@ pub type Checked = (String, CheckMode, CheckResult);
 
 /// Runs each check. One that panics is `unknown`, with the panic as reason.
 pub fn judge<'a>(asked: impl IntoIterator<Item = (&'a str, CheckMode)>, run: &Run) -> Vec<Checked> {
-    let history = run.history;
     let asked: Vec<(&str, CheckMode)> = asked.into_iter().collect();
     // This comes first, so that its tables are freed before the checks build theirs.
-    let session_view = SessionView::new(history, asked.iter().filter_map(|(name, _)| crate::find(name)));
+    let session_view = SessionView::new(run.history, asked.iter().filter_map(|(name, _)| crate::find(name)));
+    judge_with(&asked, run, &session_view)
+}
+
+/// The same for a caller that looks only at violations. It saves the work that can only turn `valid` into `unknown`.
+pub(crate) fn find_violations(asked: &[(&str, CheckMode)], run: &Run) -> Vec<Checked> {
+    judge_with(asked, run, &SessionView { refuted: Vec::new() })
+}
+
+fn judge_with(asked: &[(&str, CheckMode)], run: &Run, session_view: &SessionView) -> Vec<Checked> {
+    let history = run.history;
     let decoded = DecodedHistory::new(run);
     let understood = decoded.of(run);
     let offer = run.offer();
@@ -73,7 +82,7 @@ pub fn judge<'a>(asked: impl IntoIterator<Item = (&'a str, CheckMode)>, run: &Ru
     if asked.iter().any(|(name, _)| crate::find(name).is_some_and(|check| check.plain.is_some())) {
         return asked.iter().map(made).collect();
     }
-    in_pairs::map(history, &asked, made)
+    in_pairs::map(history, asked, made)
 }
 
 /// The reason of an undecided check may advise a change to a workload that was not performed to its end.

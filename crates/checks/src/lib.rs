@@ -38,7 +38,7 @@ use std::collections::BTreeMap;
 use serde_json::{Map, Value as Json};
 
 pub use causes::{Cause, Mistake, logged};
-pub use check::{Check, DetectedMistake, Measures, Need, Sight, Understands};
+pub use check::{Check, DetectedMistake, Measures, Need, Scope, Sight, Understands};
 pub use checks::assertions::{self, ASSERTIONS};
 pub use checks::{
     CHECKS, FORBIDDEN_LINES, OF_OPERATIONS, RECOVERY, find, find_beside, find_of_operations, names, of_load,

@@ -1,9 +1,9 @@
 //! Judges the history while the load runs, so that a violation is told when it happens.
 //!
-//! A long history is judged [part by part](recent), so that neither time nor memory grow with the run. A
-//! violation in that part is only a suspicion: what is told has always been proved by the whole history up to there.
+//! A long history is judged [part by part](parts), so that neither time nor memory grow with the run. A violation in such a part
+//! is only a suspicion. It is told once as much of the history has proved it as the [`Scope`] of its check asks for.
 
-mod recent;
+mod parts;
 
 use std::path::PathBuf;
 use std::thread::JoinHandle;
@@ -11,12 +11,12 @@ use std::time::{Duration, Instant};
 
 use nix::time::ClockId;
 
-use self::recent::Recent;
+use self::parts::Recent;
 use super::so_far::read_so_far;
 use super::stage::Stage;
-use checks::CheckMode;
 use checks::early::{self, Awaited, Proved};
-use loads::Replica;
+use checks::{CheckMode, Scope};
+use loads::{Replica, RunRecord};
 
 /// The shortest pause between two looks.
 const PAUSE: Duration = Duration::from_millis(500);
@@ -74,8 +74,10 @@ impl LiveJudge {
             Self::Due(at, mut looks) if Instant::now() >= at => {
                 stage.shared.recorder.flush();
                 let length = stage.shared.recorder.written().bytes;
+                // A load without a rate leaves no CPU over, so a thread that yields to it would never catch up.
+                let yields = stage.workload.load.rate > 0.0;
                 let thread = std::thread::Builder::new().name("live judge".into()).spawn(move || {
-                    yield_to_nodes();
+                    yields.then(yield_to_nodes);
                     let end = looks.recent.as_ref().map_or(length, |recent| recent.next_end(length));
                     let found = looks.look(end);
                     // Beside busy nodes it mostly waits, which costs them nothing.
@@ -104,17 +106,37 @@ impl LiveJudge {
 impl Looks {
     /// Judges the first `length` bytes of the history.
     fn look(&mut self, length: u64) -> Option<Proved> {
-        let proved = |record| {
-            let asked = self.asked.iter().map(|(name, mode)| (name.as_str(), *mode));
-            early::proved(asked, &self.awaited, record)
-        };
         if let Some(Ok(Some(recent))) = self.recent.as_mut().map(|recent| recent.read(&self.history, length))
         {
-            proved(recent)?;
+            let suspected = self.proved(recent);
+            let narrowest = suspected.iter().find(|it| it.scope != Scope::Whole).or(suspected.first())?;
+            let found = match (narrowest.scope, &narrowest.key) {
+                (Scope::Stream, _) => Some(narrowest.clone()),
+                (Scope::Key, Some(key)) => self.in_bucket(length, parts::bucket_of(key)).into_iter().next(),
+                _ => None,
+            };
+            if found.is_some() {
+                return found;
+            }
         }
-        let found = proved(read_so_far(&self.history, length, None).ok()?);
+        let found = self.proved(read_so_far(&self.history, length, None).ok()?).into_iter().next();
         self.false_alarms += u32::from(found.is_none() && length > LARGE);
         found
+    }
+
+    /// What one bucket of keys proves by itself.
+    fn in_bucket(&self, length: u64, bucket: u32) -> Vec<Proved> {
+        // Whether a refused write may have taken effect follows from the roles in all answers, also those about other keys.
+        let tells_roles = |record: &RunRecord| {
+            let of_keys = record.history.ops.iter().filter(|op| op.key.is_some());
+            of_keys.filter_map(|op| op.claim.as_ref()).any(|claim| claim.role.is_some())
+        };
+        let record = parts::read_bucket(&self.history, length, bucket).ok().filter(|it| !tells_roles(it));
+        record.into_iter().flat_map(|it| self.proved(it)).filter(|it| it.scope == Scope::Key).collect()
+    }
+
+    fn proved(&self, record: RunRecord) -> Vec<Proved> {
+        early::proved(self.asked.iter().map(|(name, mode)| (name.as_str(), *mode)), &self.awaited, record)
     }
 }
 
@@ -164,7 +186,7 @@ mod tests {
         for end in ends.into_iter().take_while(|end| *end < stale + 1_000) {
             if let Some(part) = parts.read(&path, end).unwrap() {
                 assert!(part.history.ops.len() < 40);
-                assert_eq!(early::proved(asked, &Awaited::default(), part).is_some(), end > stale);
+                assert_eq!(early::proved(asked, &Awaited::default(), part).is_empty(), end <= stale);
                 count += 1;
             }
             assert_eq!(whole.look(end).is_some(), end > stale);
@@ -180,8 +202,65 @@ mod tests {
         let (mut parts, asked) = (Recent::of(5_000), [("linearizability", CheckMode::Required)]);
         let found = [(); 2].map(|()| {
             let part = parts.read(&path, parts.next_end(text.len() as u64)).unwrap();
-            part.and_then(|part| early::proved(asked, &Awaited::default(), part)).is_some()
+            part.is_some_and(|part| !early::proved(asked, &Awaited::default(), part).is_empty())
         });
         assert_eq!(found, [false, true]);
+    }
+
+    /// The folder `HARNESS_RUNS`, such as the results of `harness selftest`, adds its histories to the stored ones.
+    #[test]
+    fn checks_of_keys_prove_the_same_in_buckets_as_in_the_whole_history() {
+        let mut paths = vec![PathBuf::from(env!("CARGO_MANIFEST_DIR")).join("tests/stored")];
+        paths.extend(std::env::var_os("HARNESS_RUNS").map(PathBuf::from));
+        let of_keys = checks::CHECKS.iter().filter(|check| check.scope == Scope::Key);
+        let asked = Vec::from_iter(of_keys.map(|check| (check.name.to_owned(), CheckMode::Required)));
+        let (mut compared, mut invalid) = (0, 0);
+        while let Some(history) = paths.pop() {
+            let entries = std::fs::read_dir(&history).into_iter().flatten().flatten();
+            paths.extend(entries.map(|entry| entry.path()).filter(|path| !path.is_symlink()));
+            let Some(Ok(whole)) =
+                history.ends_with("history.jsonl").then(|| read_so_far(&history, u64::MAX, None))
+            else {
+                continue;
+            };
+            let is_asked = |(name, _): &&(String, CheckMode)| whole.history.asked.contains_key(name);
+            let asked = asked.iter().filter(is_asked).cloned().collect();
+            let looks = Looks { history, asked, awaited: Awaited::default(), recent: None, false_alarms: 0 };
+            if whole.load.replica != Replica::Values {
+                continue;
+            }
+            let refuted = |all: Vec<Proved>| {
+                histories::sorted(all.into_iter().filter(|it| it.scope == Scope::Key).map(|it| it.check))
+            };
+            let in_bucket =
+                |bucket| looks.proved(parts::read_bucket(&looks.history, u64::MAX, bucket).unwrap());
+            let in_whole = refuted(looks.proved(whole));
+            let in_buckets = refuted((0..parts::BUCKETS).flat_map(in_bucket).collect());
+            assert_eq!(in_buckets, in_whole, "{}", looks.history.display());
+            (compared, invalid) = (compared + 1, invalid + usize::from(!in_whole.is_empty()));
+        }
+        assert!(compared > invalid && invalid > 0, "{invalid} of {compared}");
+        println!("{invalid} of {compared} histories are invalid");
+    }
+
+    #[test]
+    fn a_suspicion_about_a_key_is_proved_without_reading_the_others() {
+        let folder = tempfile::tempdir().unwrap();
+        // The history as a whole cannot be read, as its first line lacks the time.
+        let (path, text) =
+            (folder.path().join("history.jsonl"), history(300, 290).replacen("time", "tide", 1));
+        std::fs::write(&path, &text).unwrap();
+        assert_ne!(parts::bucket_of("old"), parts::bucket_of("k"));
+        let mut recent = Recent::of(5_000);
+        recent.read(&path, text.len() as u64 - 8_000).unwrap();
+        let asked = vec![("linearizability".to_owned(), CheckMode::Required)];
+        let mut looks = Looks {
+            history: path,
+            asked,
+            awaited: Awaited::default(),
+            recent: Some(recent),
+            false_alarms: 0,
+        };
+        assert_eq!(looks.look(text.len() as u64).unwrap().key.as_deref(), Some("k"));
     }
 }

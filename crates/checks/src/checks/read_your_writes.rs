@@ -26,7 +26,7 @@ use crate::facts::unversioned::without_versions;
 use crate::facts::{Facts, KeyId, LifeId, NodeId, ObservationId, SessionStep, Shown, Witness, WriteId};
 use crate::findings::Findings;
 use crate::findings::session::SessionViolation;
-use crate::{Check, DetectedMistake, Need, levels};
+use crate::{Check, DetectedMistake, Need, Scope, levels};
 use histories::history::Level;
 use histories::history::hash::FastMap;
 use session_reads::{SessionReadResult, SessionReads};
@@ -50,6 +50,7 @@ pub static READ_YOUR_WRITES: Check = Check {
     about: "A client reads its own acknowledged writes, or something newer: at its node, and by a session read anywhere.",
     needs: &[Need::Versions, Need::DoneWrites, Need::OwnWrites],
     timeless: true,
+    scope: Scope::Key,
     notices: &[DetectedMistake::ReadsAfterWrite],
     across_nodes: Some(&levels::READ_YOUR_WRITES),
     counted: &[("reads_after_own_write", "read after an own write", "reads after own writes")],

@@ -1,4 +1,5 @@
-//! The recent part of a history that is still being written: all that the harness has done, and the last operations.
+//! Parts of a history that is still being written. Each has all that the harness has done, and either the last operations, or all
+//! operations on some keys.
 
 use std::fs::File;
 use std::io::{self, BufRead as _, BufReader, Read as _, Seek as _, SeekFrom};
@@ -12,6 +13,9 @@ use loads::RunRecord;
 const OVERLAP: u64 = 4 << 20;
 /// A part goes on for at most so many times as much, however much has been recorded since the last one.
 const LONGEST: u64 = 3;
+
+/// The keys are dealt into so many buckets. One key alone may have too few answers to tell which of their members are versions.
+pub const BUCKETS: u32 = 16;
 
 /// Where the next part begins, and what it needs from before.
 pub struct Recent {
@@ -75,6 +79,27 @@ impl Recent {
         forget_reads_of_earlier_writes(&mut record.history.ops);
         Ok(Some(record))
     }
+}
+
+/// The bucket that has `key`.
+pub fn bucket_of(key: &str) -> u32 {
+    let member = format!("\"key\":{}", serde_json::Value::from(key));
+    crc32fast::hash(member.split(',').next().unwrap_or_default().as_bytes()) % BUCKETS
+}
+
+/// The first `length` bytes of the history at `path`, without the operations on the keys of other buckets.
+pub fn read_bucket(path: &Path, length: u64, bucket: u32) -> io::Result<RunRecord> {
+    let mut file = BufReader::with_capacity(64 << 10, File::open(path)?.take(length));
+    let (mut text, mut start) = (Vec::new(), 0);
+    while file.read_until(b'\n', &mut text)? > 0 {
+        // The recorder writes it after the function.
+        let key = text[start..].split(|byte| *byte == b',').nth(5).filter(|it| it.starts_with(b"\"key\":\""));
+        if key.is_some_and(|key| crc32fast::hash(key) % BUCKETS != bucket) {
+            text.truncate(start);
+        }
+        start = text.len();
+    }
+    RunRecord::read_from(&text[..], path, None).map_err(io::Error::other)
 }
 
 /// The process of an event, and whether it is an invocation. The recorder begins each line with index, time, process and type.

@@ -154,7 +154,7 @@ fn a_program_that_was_edited_during_the_run_is_not_replayed() {
     let script = tempfile::NamedTempFile::new().unwrap();
     let lab = after(&format!(". {}", script.path().display())).lab();
     let mut running = lab.start(&["--simulate"]);
-    running.until("it has begun", || lab.history().exists());
+    running.until("it has begun", || lab.folders().iter().any(|run| run.join("history.jsonl").exists()));
     fs::write(script.path(), "# harmless\n").unwrap();
     running.wait().expect_code(0);
     assert!(replay(&lab, &[]).expect_code(4).stderr.contains("has changed"));

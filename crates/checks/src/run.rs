@@ -67,6 +67,7 @@ pub struct Run<'h> {
     pub reads_to_the_end: bool,
     /// `None`: it did not end so.
     pub ending: Option<&'h Ending>,
+    hides_nodes: OnceLock<bool>,
     copies: OnceLock<Copies<'h>>,
     facts: OnceLock<Facts<'h>>,
     finals: OnceLock<Result<Finals<'h>, String>>,
@@ -164,6 +165,7 @@ impl<'h> Run<'h> {
             watched: None,
             reads_to_the_end: false,
             ending: None,
+            hides_nodes: OnceLock::new(),
             copies: OnceLock::new(),
             facts: OnceLock::new(),
             finals: OnceLock::new(),
@@ -175,9 +177,14 @@ impl<'h> Run<'h> {
     pub fn offer(&self) -> Offer {
         self.backend
             .clone()
-            .with(&FAILOVER, failover::hides_nodes(self.history))
+            .with(&FAILOVER, self.hides_nodes())
             .with(&MEMBERS, !self.history.has_fixed_members())
             .with(&SHARDS, !self.shards.is_empty())
+    }
+
+    /// Whether its clients chose their nodes by themselves.
+    pub fn hides_nodes(&self) -> bool {
+        *self.hides_nodes.get_or_init(|| failover::hides_nodes(self.history))
     }
 
     /// Whether its set is that of Maelstrom's `broadcast`, whose nodes have messages, and know of no set, key or addition.

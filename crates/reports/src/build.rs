@@ -8,7 +8,7 @@ use super::results::{
 pub use super::run_facts::RunFacts;
 use super::verdict::{self, Basis};
 use super::{assertions, load, machines, power, settled, violation_row};
-use checks::{CheckMode, Checked, Run, Verdict, Violation, client_ops, downtime, evidence, hides_nodes};
+use checks::{CheckMode, Checked, Run, Verdict, Violation, client_ops, downtime, evidence};
 use histories::history::{Fault, History, Life, Op, Phase};
 
 /// Below this share of time spent waiting for a CPU, a node is hardly affected.
@@ -100,7 +100,7 @@ impl Results {
                 within_ms: history.contract.settle_within_ms,
                 promised: history.contract.settle_promised,
                 // Through a driver that chooses the node, no replicas were compared.
-                converged_ms: history.converged_ms.filter(|_| !hides_nodes(history)),
+                converged_ms: history.converged_ms.filter(|_| !run.hides_nodes()),
                 compared: Some(compared),
                 after_ms: facts.settle_after_ms,
                 end: history.settled,

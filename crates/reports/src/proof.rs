@@ -6,7 +6,7 @@ use serde_json::Value as Json;
 
 use super::results::{HeldRow, ProofRow};
 use super::shorten;
-use histories::history::{Claim, Delivery, History, Op, Phase};
+use histories::history::{Claim, Delivery, Op, Phase};
 use loads::{Effect, Load, OpSpec, Shape};
 
 /// An operation of a violation of `key`.
@@ -99,8 +99,9 @@ fn milliseconds(ns: u64) -> f64 {
 /// What each node held under `key` at the end of the run: according to its last snapshot of the settle phase
 /// or, without snapshots, its last answered read or log query for the key in that phase. Empty if the run did
 /// not reach the settle phase, if it is not known which nodes answered, or if the load cannot show what they hold.
-pub(crate) fn held_now(history: &History, load: &Load, key: &str) -> Vec<HeldRow> {
-    let settle_ns = history.phase_began_ns(Phase::Settle).filter(|_| !checks::hides_nodes(history));
+pub(crate) fn held_now(run: &checks::Run, key: &str) -> Vec<HeldRow> {
+    let (history, load) = (run.history, run.load);
+    let settle_ns = history.phase_began_ns(Phase::Settle).filter(|_| !run.hides_nodes());
     let Some(settle_ns) = settle_ns else { return Vec::new() };
     if !load.replica.is_shown() {
         return Vec::new();
@@ -109,9 +110,9 @@ pub(crate) fn held_now(history: &History, load: &Load, key: &str) -> Vec<HeldRow
     // Reads at other levels may show the copies of other nodes.
     let shows_own = |op: &Op| load.default_mix.iter().any(|(own, _)| !own.mutates() && *own.name == *op.f);
     let mut reads: BTreeMap<&str, &Op> = BTreeMap::new();
-    for op in &history.ops {
+    for op in &history.ops[history.ops.partition_point(|op| op.invoked_ns < settle_ns)..] {
         let is_read = op.is_ok() && op.key.as_deref() == Some(key) && shows_own(op);
-        if let (true, Some(node)) = (is_read && op.invoked_ns >= settle_ns, op.node.as_deref()) {
+        if let (true, Some(node)) = (is_read, op.node.as_deref()) {
             reads.insert(node, op);
         }
     }

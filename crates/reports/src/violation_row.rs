@@ -33,7 +33,7 @@ pub fn row(run: &Run, violation: &Violation, headline: String) -> ViolationRow {
         diagram: violation.diagram.as_ref().map(|diagram| diagram.text.clone()),
         cycle: violation.diagram.as_ref().map(|diagram| diagram.cycle.clone()).unwrap_or_default(),
         proof: violation.ops.iter().filter_map(find).collect(),
-        now: key.map(|key| held_now(history, load, key)).unwrap_or_default(),
+        now: key.map(|key| held_now(run, key)).unwrap_or_default(),
     };
     if run.is_of_broadcasts() {
         in_words_of_broadcasts(&mut row);

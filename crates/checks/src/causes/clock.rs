@@ -130,10 +130,12 @@ pub fn no_clock_advances(facts: &Facts) -> Cause {
     let Some((first, still)) = taken().next().and_then(|first| Some((first, ts(first)?))) else {
         return Cause::none();
     };
-    let count = taken().count();
     // Per-key version counters are all 1 if each key was written once.
-    let clocks = facts.per_key == Some(false) && taken().any(|write| write.node != first.node);
-    Cause::when(clocks && count >= MIN_WRITES && taken().all(|write| ts(write) == Some(still)), || {
+    if facts.per_key != Some(false) || taken().any(|write| ts(write) != Some(still)) {
+        return Cause::none();
+    }
+    let count = taken().count();
+    Cause::when(count >= MIN_WRITES && taken().any(|write| write.node != first.node), || {
         format!("The nodes' clocks never advance: all {count} writes that they took have ts {still}.")
     })
     .shows(Mistake::ClockStuck)
@@ -144,10 +146,13 @@ pub fn clock_never_advances(facts: &Facts, node: NodeId) -> Cause {
     let mut writes = own_writes(facts, node);
     // Where each key has its own counter, all are 1 until a key is written again.
     let Some((_, ts)) = writes.next().filter(|_| facts.per_key == Some(false)) else { return Cause::none() };
+    if writes.any(|(_, other)| other != ts) {
+        return Cause::none();
+    }
     let count = own_writes(facts, node).count();
     let apart = own_writes(facts, node).map(|(write, _)| write.op.invoked_ns).max()
         > own_writes(facts, node).map(|(write, _)| write.acked_ns()).min();
-    Cause::when(count >= MIN_WRITES && apart && writes.all(|(_, other)| other == ts), || {
+    Cause::when(count >= MIN_WRITES && apart, || {
         format!("{}'s clock never advances: all {count} writes it took have ts {ts}.", facts.node_name(node))
     })
     .shows(Mistake::ClockStuck)

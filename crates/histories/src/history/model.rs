@@ -526,7 +526,8 @@ impl History {
     /// The last snapshot of each node in the settle phase. Nodes that never answered are missing.
     pub fn final_snapshots(&self) -> BTreeMap<Arc<str>, &Op> {
         let Some(settle_ns) = self.phase_began_ns(Phase::Settle) else { return BTreeMap::new() };
-        let answered = self.ops.iter().filter(|op| op.snapshot.is_some() && op.invoked_ns >= settle_ns);
+        let late = &self.ops[self.ops.partition_point(|op| op.invoked_ns < settle_ns)..];
+        let answered = late.iter().filter(|op| op.snapshot.is_some());
         answered.filter_map(|op| Some((op.node.clone()?, op))).collect()
     }
 }

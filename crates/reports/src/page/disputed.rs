@@ -2,7 +2,7 @@
 
 use crate::results::ViolationRow;
 use histories::history::sent::word_of;
-use histories::history::{History, Op, Value};
+use histories::history::{History, Number, Op, Value};
 
 /// Maximum number of writes.
 const MAX_WRITES: usize = 3;
@@ -21,22 +21,26 @@ pub(super) fn disputed<'h>(
     // Long texts are shortened in proofs, but begin with the word that identifies them.
     let words: Vec<String> =
         values.iter().map(|value| word_of(value.plain().as_bytes()).to_owned()).collect();
-    let mut writes: Vec<(usize, &Op)> = Vec::new();
-    for op in history.ops.iter().filter(|op| load.spec(&op.f).writes()) {
-        let text = op.value.plain();
-        let place = words.iter().position(|word| word == word_of(text.as_bytes()));
-        let is_text = op.key.is_none() || !matches!(op.value, Value::Number(_));
-        let fits = is_text || op.key.as_deref() == violation.key.as_deref();
-        if let Some(place) = place.filter(|place| fits && !writes.iter().any(|(known, _)| known == place)) {
-            writes.push((place, op));
+    // This passes the whole history for each violation, so it does not print each number.
+    let numbers: Vec<_> = words.iter().map(|word| word.parse().ok().map(Number::Int)).collect();
+    let place_of = |op: &'h Op| match op.value {
+        Value::Number(int @ Number::Int(_)) => Some((numbers.iter().position(|it| *it == Some(int))?, op)),
+        Value::Nil => None,
+        _ if !load.spec(&op.f).writes() => None,
+        _ => {
+            let text = op.value.plain();
+            Some((words.iter().position(|word| word == word_of(text.as_bytes()))?, op))
         }
-    }
+    };
+    let all = history.ops.iter().filter_map(place_of).filter(|(_, op)| load.spec(&op.f).writes());
+    let all: Vec<(usize, &Op)> = all.collect();
+    let is_number = |op: &Op| matches!(op.value, Value::Number(_));
+    let fits = |op: &&Op| op.key.is_none() || !is_number(op) || op.key.as_deref() == violation.key.as_deref();
+    let first = |place| all.iter().filter(|(own, _)| *own == place).map(|(_, op)| *op).find(fits);
     // A small number that was written again does not tell which of its writes a node has.
-    writes.retain(|(_, write)| {
+    let is_told = |write: &&Op| {
         let is_again = |op: &Op| op.index != write.index && op.f == write.f && op.value == write.value;
-        !matches!(write.value, Value::Number(_)) || !history.ops.iter().any(is_again)
-    });
-    writes.sort_by_key(|(place, _)| *place);
-    writes.truncate(MAX_WRITES);
-    writes.into_iter().map(|(_, op)| op).collect()
+        !is_number(write) || !all.iter().any(|(_, op)| is_again(op))
+    };
+    (0..words.len()).filter_map(first).filter(is_told).take(MAX_WRITES).collect()
 }

@@ -46,6 +46,8 @@ impl Case {
             // The kills may lose only messages that a follower has forwarded, and no cause follows those to the leader. The case with
             // a partition loses the leader's own, and demands the cause.
             (Some("ack-before-commit"), "pubsub/leader-kill.toml") | (None, _) => &[],
+            // There a node may lose its data, but not its clock.
+            (Some("forgets-on-crash"), "lab2/restart.toml") => causes::expected("lww", "clock-reset"),
             (Some(bug), _) => causes::expected(self.system(), bug),
         }
     }

@@ -6,8 +6,9 @@ use std::process::ExitCode;
 
 use clap::Args;
 
+use super::EXIT_VALID;
+use super::exit::{broken, usage};
 use super::isolation::{IsolationArgs, fail};
-use super::{EXIT_BROKEN, EXIT_USAGE, EXIT_VALID};
 use crate::run::options::Options;
 use crate::run::simulated;
 use checks::offer::ISOLATED;
@@ -27,7 +28,7 @@ pub struct SimulateArgs {
 impl SimulateArgs {
     pub fn check(self, offer: Offer, isolation: &IsolationArgs) -> Result<(), (u8, String)> {
         let refusal = offer.with(&ISOLATED, isolation.is_asked()).refusal(NEEDS).filter(|_| self.simulate);
-        refusal.map_or(Ok(()), |why| Err((EXIT_USAGE, format!("--simulate {why}"))))
+        refusal.map_or(Ok(()), |why| Err(usage(format!("--simulate {why}"))))
     }
 
     pub fn flag(self) -> Option<String> {
@@ -36,7 +37,7 @@ impl SimulateArgs {
 }
 
 fn exit_code(done: io::Result<()>) -> u8 {
-    done.map_or_else(|error| fail((EXIT_BROKEN, error.to_string())), |()| EXIT_VALID)
+    done.map_or_else(|error| fail(broken(error)), |()| EXIT_VALID)
 }
 
 pub(super) fn simulator() -> ExitCode {

@@ -64,25 +64,29 @@ with_etcd => is_replayed("etcd/outage.toml", &[]),
 with_redis_and_its_driver => is_replayed("redis/outage.toml", &[]),
 });
 
+/// Runs `probe` before node A in simulated time, and returns what it has printed.
+fn printed_by(probe: &str) -> (Lab, String) {
+    let (lab, ended) = after(&format!("[ {{{{ id }}}} != A ] || {probe} >seen")).run_with(&FLAGS);
+    ended.expect_code(0);
+    let seen = fs::read_to_string(lab.folder().join("nodes/A/seen")).unwrap();
+    (lab, seen)
+}
+
 #[test]
 #[ignore = "slow tier: needs namespaces and python3"]
 fn calls_do_what_they_do_in_real_time() {
     let probe = python("simulated/calls.py");
-    let (lab, ended) = after(&format!("[ {{{{ id }}}} != A ] || {probe} >seen")).run_with(&FLAGS);
-    ended.expect_code(0);
+    let (lab, seen) = printed_by(&probe);
     let real =
         String::from_utf8(lab.command_for("sh").args(["-c", &probe]).output().unwrap().stdout).unwrap();
     assert!(real.ends_with("done\n"), "{real}");
-    assert_eq!(fs::read_to_string(lab.folder().join("nodes/A/seen")).unwrap(), real);
+    assert_eq!(seen, real);
 }
 
 #[test]
 #[ignore = "slow tier: needs namespaces and python3"]
 fn a_thread_that_works_is_not_slowed_down_as_one_that_polls_is() {
-    let probe = python("simulated/work.py");
-    let (lab, ended) = after(&format!("[ {{{{ id }}}} != A ] || {probe} >seen")).run_with(&FLAGS);
-    ended.expect_code(0);
-    let seen = fs::read_to_string(lab.folder().join("nodes/A/seen")).unwrap();
+    let (_, seen) = printed_by(&python("simulated/work.py"));
     assert_eq!(seen, "write False\nread False\nsend False\npoll True\nread at the end True\n");
 }
 

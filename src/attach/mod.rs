@@ -42,7 +42,6 @@ use std::time::{Duration, SystemTime};
 use crate::run::folder::Folder;
 use crate::run::options::Options;
 use crate::run::system::{SetupError, System};
-use crate::run::undeclared::Undeclared;
 use crate::run::{at, setup};
 use loads::Replica;
 use workload::Workload;
@@ -65,16 +64,6 @@ pub fn attempt(
     options: &Options,
     within: Duration,
     progress: &Progress,
-) -> Result<TryOutcome, String> {
-    attempt_once(workload, options, (within, progress), true)
-}
-
-/// `may_add_links`: whether nodes in images are started anew if they listen on undeclared ports, as they are in a run.
-fn attempt_once(
-    workload: &Workload,
-    options: &Options,
-    (within, progress): (Duration, &Progress),
-    may_add_links: bool,
 ) -> Result<TryOutcome, String> {
     let offer = workload.offer();
     let doing = if offer.has(Capability::Processes) { "started" } else { "awaited" };
@@ -127,20 +116,16 @@ fn attempt_once(
             Replica::Logs => attempt.obstacle = messages::log(workload, &system, &mut attempt).err(),
         },
     }
-    // Only now, as a node may open its last port late.
-    let undeclared = Undeclared::find(&system.shared);
-    if let Some(sentence) = undeclared.sentence().filter(|_| may_add_links && attempt.obstacle.is_some()) {
-        end(system.system)?;
-        let mut again = attempt_once(&undeclared.declared_in(whole), options, (within, progress), false)?;
-        again.notes.push(format!("{sentence}; it got links."));
-        return Ok(again);
-    }
     let has_links = system.shared.routing.is_none() && offer.has(Capability::Processes);
     if let Some(obstacle) = attempt.obstacle.as_mut().filter(|_| has_links) {
         let is_open = obstacle.sets.is_empty() && workload.load.kind.replica != Replica::Deliveries;
         if let Some(unlinked) = is_open.then(|| start::unlinked(workload, &system)).flatten() {
             *obstacle = unlinked;
         }
+        obstacle.help.extend(
+            system.shared.unreached_port(&system.nodes[0]).map(|why| format!("{}: {why}", system.nodes[0])),
+        );
+        obstacle.help.extend(system.shared.doubts());
         let ended = start::ended(&system, "meanwhile");
         obstacle.help.extend(ended.map(|ended| ended.what));
         for (node, error) in system.errors().iter().filter(|(_, error)| !obstacle.what.contains(*error)) {

@@ -9,10 +9,10 @@ use super::running::{AttemptTimeout, with_place};
 use super::{Obstacle, Running, files, usage};
 use crate::run::events::Ended;
 use crate::run::options::Options;
-use crate::run::steps;
 use crate::run::supervisor::{Failed, Supervisor};
 use crate::run::system::SetupError;
 use crate::run::time_limit::{Idleness, MAX_EXTENSION};
+use crate::run::{client_ports, steps};
 use workload::Workload;
 
 /// How often a starting node is checked.
@@ -107,7 +107,7 @@ fn bring_up(workload: &Workload, system: &Running, options: &Options) -> Result<
         Ok(started.iter().any(|started| started.after.is_none()))
     };
     while !supervisor.is_complete() && !options.interrupt.asked() {
-        if advance(&mut supervisor)? {
+        if advance(&mut supervisor)? || supervisor.waits_for_a_job() {
             until_next = system.allow(workload.cluster.ready_within);
         } else if until_next.is_over() {
             let mut started =
@@ -176,6 +176,15 @@ fn bring_up(workload: &Workload, system: &Running, options: &Options) -> Result<
         let _ = shared.network.node_answered(node);
     }
     advance(&mut supervisor)?;
+    let (patience, mut unknown) = (system.allow(SETTLE_LIMIT), Vec::from_iter(0..nodes.len()));
+    while !unknown.is_empty() && !options.interrupt.asked() {
+        // If none answers, the search for another protocol begins at the likeliest port.
+        let is_late = patience.is_over();
+        unknown.retain(|place| {
+            system.runtime.block_on(client_ports::find(shared, *place, is_late)).is_err() && !is_late
+        });
+        std::thread::sleep(if unknown.is_empty() { Duration::ZERO } else { POLL_INTERVAL });
+    }
     shared.backend.obstacle().map_or(Ok(()), |why| Err(Obstacle::new(why)))?;
     steps::carry_out(options, system).map_err(|error| match error {
         SetupError::Folder(error) => Obstacle::new(error.to_string()),
@@ -199,6 +208,7 @@ pub(super) fn ended(system: &Running, when: &str) -> Option<Obstacle> {
 fn of_failure(system: &Running, failed: Failed, when: &str) -> Obstacle {
     let Ended { node, exit, .. } = match failed {
         Failed::Exit(end) => end,
+        Failed::Job(failure) => return Obstacle { log: failure.log, ..Obstacle::new(failure.what) },
         Failed::Harness(why) => return Obstacle::new(why),
     };
     let (log, mut errors) = (system.readable(&exit.log), system.events.logged.borrow_mut());
@@ -253,8 +263,8 @@ fn all_have(open: &[Vec<u16>], first: u16, step: u16) -> bool {
     (0..).zip(open).all(|(place, open)| port(place).is_some_and(|port| open.contains(&port)))
 }
 
-/// Reports extra consecutive ports that peers cannot reach because the workload does not declare them, with overrides
-/// that do.
+/// Reports extra consecutive ports that the workload does not declare, with overrides that do. Peers that look for them on their
+/// own loopback do not find them.
 pub(super) fn unlinked(workload: &Workload, system: &Running) -> Option<Obstacle> {
     /// Offset of the extra ports if the main ports are configurable.
     const DISTANCE: u16 = 1000;
@@ -275,7 +285,8 @@ pub(super) fn unlinked(workload: &Workload, system: &Running) -> Option<Obstacle
         let port = first.checked_sub(DISTANCE).filter(|port| *port > 0 && is_told)?;
         sets.insert(0, format!("cluster.port={port}"));
     }
-    let what = format!("{} also listens on port {first}, where no other node can reach it", cluster.nodes[0]);
+    let what =
+        format!("{} also listens on port {first}, which the workload does not declare", cluster.nodes[0]);
     Some(Obstacle { sets, ..Obstacle::new(what) })
 }
 

@@ -101,8 +101,7 @@ impl Preparation<'_> {
             Err(why) => return Ok(Err(why)),
         };
         for service in project.services.values_mut() {
-            service.unavailable =
-                service.build.as_ref().and_then(|it| check_context(&it.build, self.dir).err());
+            service.unavailable = service.build.as_ref().and_then(|it| check_context(it, self.dir).err());
         }
         // apt checks that it has become its own user, and a build has only one.
         fs::write(self.own(APT), "APT::Sandbox::User \"root\";\n")?;
@@ -112,12 +111,12 @@ impl Preparation<'_> {
             let name = service.image.take().unwrap_or_default();
             let folder = match (&service.build, offered.images.iter().find(|known| is_same(known, &name))) {
                 _ if service.unavailable.is_some() => continue,
-                (Some(build), _) if built.contains_key(&build.build) => built[&build.build].clone(),
+                (Some(build), _) if built.contains_key(build) => built[build].clone(),
                 (Some(_), _) if built.len() == MOST_BUILDS => {
                     return Ok(Err(format!("it has more than {MOST_BUILDS} images to build")));
                 }
-                (Some(build), _) => match self.build(&build.build, built.len(), offered)? {
-                    Ok(folder) => built.entry(build.build.clone()).or_insert(folder).clone(),
+                (Some(build), _) => match self.build(build, built.len(), offered)? {
+                    Ok(folder) => built.entry(build.clone()).or_insert(folder).clone(),
                     Err(why) => return Ok(Err(why)),
                 },
                 (None, Some(name)) => {
@@ -182,8 +181,7 @@ impl Preparation<'_> {
     /// Nothing of the submission has run yet, so the temporary folder can be trusted.
     fn load_bases(&self, project: &Project, offered: &ComposeRules) -> io::Result<()> {
         let builds = project.services.values().filter(|service| service.unavailable.is_none());
-        let bases: Vec<String> =
-            builds.flat_map(|service| &service.build).flat_map(|it| images::bases(&it.build)).collect();
+        let bases: Vec<String> = builds.flat_map(|service| &service.build).flat_map(images::bases).collect();
         let is_named = |name: &&String| bases.iter().any(|base| base.contains('$') || is_same(name, base));
         let file = self.own("base.tar");
         for name in offered.images.iter().filter(is_named) {
@@ -315,10 +313,14 @@ fn confine_mounts(project: &mut Project, dir: &Path) {
     }
     for Service { volumes, unavailable, .. } in project.services.values_mut() {
         for volume in volumes.iter_mut().filter(|volume| volume.kind == "bind") {
-            match inside(dir, Path::new(&volume.source.take().unwrap_or_default())) {
+            let source = volume.source.take().unwrap_or_default();
+            match inside(dir, Path::new(&source)) {
                 Ok(path) => volume.source = Some(path.display().to_string()),
-                // An engine would create it.
-                Err(Unresolved::Nothing) => volume.kind = "volume".to_owned(),
+                // An engine would create an empty folder, for all that name it.
+                Err(Unresolved::Nothing) => {
+                    (volume.kind, volume.source, volume.volume.nocopy) =
+                        ("volume".to_owned(), Some(source), true);
+                }
                 Err(Unresolved::Outside) => {
                     *unavailable = Some(format!("what it mounts at {} {LEADS_OUT}", volume.target))
                 }

@@ -12,7 +12,7 @@ use super::options::Options;
 use super::supervisor::{Failed, Started, Supervisor, listening};
 use super::system::{LOG_LINES, SetupError, System};
 use super::time_limit::CpuAwareTimeout;
-use super::{at, steps};
+use super::{at, client_ports, steps};
 use checks::Capability;
 use cluster::NodeState;
 use reports::results::Failure;
@@ -34,6 +34,7 @@ const WATCHED: &str =
 fn failure(shared: &RunContext, failed: Failed) -> Failure {
     let Ended { node, exit, left_behind, .. } = match failed {
         Failed::Exit(end) => end,
+        Failed::Job(failure) => return *failure,
         Failed::Harness(what) => return Failure { what, ..Failure::default() },
     };
     shared.note_exit(&node, &exit, false);
@@ -115,6 +116,7 @@ pub(super) fn bring_up(options: &Options, system: &System) -> Result<Vec<String>
         take_answers(system, &mut supervisor, &mut nodes).map_err(|why| failed(shared, &nodes, why))?;
         std::thread::sleep(POLL);
     }
+    notes.extend(client_ports::notes(shared));
     Ok(notes)
 }
 
@@ -190,6 +192,7 @@ fn never_ready(shared: &RunContext, id: &str, why: &str) -> Failure {
     } else {
         String::new()
     };
+    let why = [why.to_owned()].into_iter().chain(shared.unreached_port(id)).collect::<Vec<_>>().join("; ");
     let is_plain = shared.plan.first_nodes() == shared.plan.replicas();
     let otherwise = if is_plain { "; otherwise run `harness try` to find out more" } else { "" };
     let what = format!(

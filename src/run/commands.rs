@@ -9,6 +9,7 @@ use std::time::Instant;
 
 use parking_lot::{Mutex, MutexGuard};
 
+use super::hooks;
 use super::plan::ClusterPlan;
 use cluster::{Cluster, Mark, NodeSpec};
 use workload::fault::world::CommandEnd;
@@ -22,6 +23,8 @@ pub(super) const OUTPUT_LINES: usize = 5;
 pub enum Purpose {
     Fault,
     Readiness,
+    /// The one with this number among [`hooks::all`].
+    Hook(usize),
 }
 
 impl Purpose {
@@ -30,12 +33,14 @@ impl Purpose {
         match self {
             Purpose::Fault => format!("{node}+commands"),
             Purpose::Readiness => format!("{node}+ready"),
+            Purpose::Hook(number) => format!("{node}+hook-{}", number + 1),
         }
     }
 }
 
 /// The further processes of the nodes, from their specs for each purpose, which have no tracers yet. `log` gives the path of a log.
 pub(super) fn specs(
+    plan: &ClusterPlan,
     for_faults: &[NodeSpec],
     for_readiness: &[NodeSpec],
     log: impl Fn(&str) -> PathBuf,
@@ -44,8 +49,18 @@ pub(super) fn specs(
         let id = purpose.name(&node.id);
         NodeSpec { log_path: log(&id), id, console: None, ports: Vec::new(), ..node.clone() }
     };
-    let of_faults = for_faults.iter().map(|node| spec(node, Purpose::Fault));
-    of_faults.chain(for_readiness.iter().map(|node| spec(node, Purpose::Readiness))).collect()
+    let mut all: Vec<_> = for_faults.iter().map(|node| spec(node, Purpose::Fault)).collect();
+    for (own, node) in for_readiness.iter().zip(&plan.nodes) {
+        all.push(spec(own, Purpose::Readiness));
+        for (number, hook) in hooks::all(&node.process).enumerate() {
+            let mut spec = spec(own, Purpose::Hook(number));
+            if let Some((guest, workdir)) = spec.jail.guest.as_mut().zip(hook.workdir.clone()) {
+                guest.workdir = workdir;
+            }
+            all.push(spec);
+        }
+    }
+    all
 }
 
 /// Runs one command at a time for each node and purpose.
@@ -91,7 +106,7 @@ impl Commands for Supervised {
         let name = purpose.name(node);
         let next = self.cluster.log_since(&name, 0).last().map_or(0, |line| line.number + 1);
         self.first_lines.lock().insert(name.clone(), next);
-        let started = self.cluster.invoke_as(&name, argv, env).and_then(|()| self.cluster.start(&name));
+        let started = self.cluster.invoke_as(&name, argv, env, &[]).and_then(|()| self.cluster.start(&name));
         started.map(drop).map_err(|error| error.to_string())
     }
 

@@ -9,14 +9,18 @@ use parking_lot::{Mutex, MutexGuard};
 
 use super::assertions::AssertionWatch;
 use super::backend::Backend;
+use super::client_ports::ClientPorts;
 use super::commands::{Commands, Situations};
+use super::hooks::{self, Hooks};
 use super::interrupt::Interrupt;
 use super::jail::Hosts;
+use super::jobs::Jobs;
 use super::machines::NodeMachines;
 use super::outages::Outages;
 use super::plan::ClusterPlan;
 use super::routed::Routing;
 use super::unready::Unready;
+use super::volumes;
 use checks::{Capability, End};
 use clients::client::program::Programs;
 use clients::load::Targets;
@@ -121,6 +125,10 @@ pub struct RunContext {
     pub cluster: Cluster,
     /// The processes of the user's commands, if the workload may have any.
     pub commands: Option<Box<dyn Commands>>,
+    pub hooks: Hooks,
+    pub jobs: Option<Jobs>,
+    /// The ports for clients that are found by asking.
+    pub client_ports: ClientPorts,
     /// The members, and the version of each node.
     pub situations: Situations,
     /// Their disks and clocks. A tracer holds files open, so it is dropped before these are unmounted.
@@ -179,6 +187,15 @@ impl RunContext {
             || self.routing.as_ref().is_some_and(Routing::has_slipped)
     }
 
+    /// What the nodes have lacked or got besides the load. Each may be the reason for a violation.
+    pub fn doubts(&self) -> Vec<String> {
+        let way_out = self
+            .network
+            .way_out()
+            .map(|(node, what)| format!("{node} tried to reach {what}, which is not a part of the run"));
+        self.jobs.iter().flat_map(|jobs| jobs.doubts(self)).chain(way_out).collect()
+    }
+
     /// Records and displays the start of a phase.
     pub fn phase(&self, phase: Phase) {
         self.recorder.nemesis(None, &Event::Phase(phase));
@@ -201,13 +218,45 @@ impl RunContext {
         }
         let has_console =
             self.targets.place_of(node).is_some_and(|place| self.targets.console(place).is_some());
-        self.backend.is_listening(node, has_console)
+        let is_guessed = self.plan.node(node).is_some_and(|plan| plan.asked_ports.is_some());
+        self.backend.is_listening(node, has_console || is_guessed)
+            || is_guessed && !self.network.open_ports(node).is_empty()
+    }
+
+    /// A sentence on where a container listens, if that may be why clients do not reach it.
+    pub fn unreached_port(&self, node: &str) -> Option<String> {
+        self.network.machine(node)?.gateway()?;
+        let ([all, _], open) = (self.network.listeners(node)?, self.network.open_ports(node));
+        if let Some(own) = all.iter().find(|address| !open.contains(&address.port())) {
+            return Some(format!(
+                "it listens on {own}, which nobody outside its container reaches: have it listen on 0.0.0.0"
+            ));
+        }
+        let ports: Vec<String> = open.iter().map(u16::to_string).collect();
+        let is_open = self.plan.node(node)?.ports.first().is_some_and(|first| open.contains(first));
+        (!open.is_empty() && (open.len() > 1 || !is_open)).then(|| {
+            format!(
+                "it listens on port {}: name the one for clients with --set compose.port=N",
+                config::list(&ports, "and")
+            )
+        })
     }
 
     /// Starts `node`, records that, and returns its pid.
     pub fn start(self: &Arc<Self>, node: &str) -> Result<u32, String> {
+        let guest =
+            self.plan.node(node).map(|plan| &plan.process).filter(|process| process.container.is_some());
         if let Some(RenderedNode { argv, env, .. }) = self.situations.render_anew(&self.plan, node)? {
-            self.cluster.invoke_as(node, argv, env).map_err(|error| error.to_string())?;
+            // Those that only its first image has.
+            let gone: Vec<_> =
+                guest.iter().flat_map(|it| it.env.keys()).filter(|name| !env.contains_key(*name)).collect();
+            self.cluster.invoke_as(node, argv, env, &gone).map_err(|error| error.to_string())?;
+        }
+        if let Some(process) = guest {
+            // Each start of a container has new memory.
+            let renewed = volumes::forget_memory(&process.mounts).and_then(|()| self.hosts.reboot(node));
+            let kept = renewed.and_then(|()| self.machines.keep_volumes(node));
+            kept.map_err(|error| format!("the volumes of {node} could not be prepared: {error}"))?;
         }
         self.assertions.before_start(node);
         // First the links, as the node may be contacted as soon as it runs.
@@ -221,6 +270,7 @@ impl RunContext {
         self.readiness.started(node, pid);
         self.recorder.nemesis(Some(node), &Event::Start { pid: u64::from(pid) });
         self.progress.event(&RunEvent::NodeStarted { node: node.to_owned(), pid: u64::from(pid) });
+        hooks::after_start(self, node, pid);
         Ok(pid)
     }
 

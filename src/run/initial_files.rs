@@ -36,8 +36,7 @@ pub(super) fn refuse_if_unsafe(ProcessPlan { dir, confinement, .. }: &ProcessPla
 /// What a node's folders held before its first start. It is kept in memory, where no node can change it; `cluster.copy` limits its size.
 #[derive(Debug)]
 pub(crate) struct InitialFiles {
-    /// The node's own directory, and the folder that takes what it writes to other places.
-    roots: [PathBuf; 2],
+    roots: Vec<PathBuf>,
     /// With the bytes of a file, or the target of a link. A folder comes before its content.
     entries: BTreeMap<PathBuf, (Metadata, Content)>,
 }
@@ -50,9 +49,13 @@ enum Content {
 }
 
 impl InitialFiles {
+    /// Those of the node's own directory, and of the folder that takes what it writes to other places.
     pub(super) fn of(node: &ProcessPlan, folder: &Folder) -> io::Result<Self> {
-        let (roots, mut entries) =
-            ([node.dir.canonicalize()?, jail::machine(node, folder)?], BTreeMap::new());
+        Self::of_folders(vec![node.dir.canonicalize()?, jail::machine(node, folder)?])
+    }
+
+    pub(super) fn of_folders(roots: Vec<PathBuf>) -> io::Result<Self> {
+        let mut entries = BTreeMap::new();
         for (path, about) in walk(&roots)? {
             let content = match about.file_type() {
                 kind if kind.is_dir() => Content::Folder,

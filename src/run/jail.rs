@@ -5,14 +5,16 @@ use std::io;
 use std::net::Ipv4Addr;
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
-use std::sync::atomic::{AtomicBool, Ordering};
+
+use parking_lot::Mutex;
 
 use super::assertions::files;
 use super::folder::Folder;
 use super::options::Options;
 use super::plan::ProcessPlan;
 use cluster::sandbox::{self, Host, HostConfig, Jail, Program};
-use network::machine::Namespace;
+use network::RESOLVER;
+use network::machine::{Machine, Namespace};
 
 /// Commands that build a program before they start it. With private files every node would build it again.
 const BUILD_TOOLS: [&str; 9] = ["bazel", "cargo", "dotnet", "go", "gradle", "gradlew", "make", "mvn", "mvnw"];
@@ -89,7 +91,8 @@ pub struct Hosts {
     notes: BTreeSet<String>,
     /// By node, each with what it was made of.
     held: BTreeMap<String, (Host, HostConfig, Namespace)>,
-    is_superseded: AtomicBool,
+    /// The files of the images that upgrades have brought, by node.
+    images: Mutex<BTreeMap<String, PathBuf>>,
 }
 
 impl Hosts {
@@ -156,11 +159,20 @@ impl Hosts {
     pub fn add_guest(
         &mut self,
         (node, mut home): (&ProcessPlan, HostConfig),
-        (inside, names): (&Namespace, &[(String, Ipv4Addr)]),
+        (machine, names): (&Machine, &[(String, Ipv4Addr)]),
         jail: &mut Jail,
     ) -> io::Result<()> {
+        let (inside, mut names) = (&machine.inside, names.to_vec());
         home.name.clone_from(&node.hostname);
-        home.places.push(system_file(&home.folder, "hosts", hosts_file(LOOPBACK.into(), names))?);
+        if machine.gateway().is_some() {
+            // It learns of others from the resolver.
+            names = machine.attachments().iter().map(|own| (home.name.clone(), own.address)).collect();
+            let resolver = format!("nameserver {RESOLVER}\noptions ndots:0\n");
+            home.places.push(system_file(&home.folder, "resolv.conf", resolver)?);
+        }
+        let further = node.container.iter().flat_map(|it| &it.extra_hosts).map(|line| format!("{line}\n"));
+        let first = [LOOPBACK.to_owned()].into_iter().chain(further).collect();
+        home.places.push(system_file(&home.folder, "hosts", hosts_file(first, &names))?);
         home.places.push(system_file(&home.folder, "hostname", format!("{}\n", home.name))?);
         let host = inside.run(|| Host::make(&home)).map_err(|error| {
             io::Error::other(format!(
@@ -174,9 +186,9 @@ impl Hosts {
         Ok(())
     }
 
-    /// Leaves the folders to another start. A thread may drop this only when that uses them already.
-    pub fn supersede(&self) {
-        self.is_superseded.store(true, Ordering::Release);
+    /// Has the next [`Hosts::replace`] mount the image with the files `root` below what `node` has written.
+    pub fn change_image(&self, node: &str, root: PathBuf) {
+        self.images.lock().insert(node.to_owned(), root);
     }
 
     /// Ends what the kernel keeps for a node that is down, as a reboot does.
@@ -199,7 +211,11 @@ impl Hosts {
     /// Gives a node that is down new namespaces, since an overlay does not notice that its files were changed from outside.
     pub fn replace(&self, node: &str) -> io::Result<()> {
         let Some((host, home, inside)) = self.held.get(node) else { return Ok(()) };
-        host.replace(&inside.run(|| Host::make(home))?)
+        let mut home = home.clone();
+        if let Some((image, root)) = home.image.as_mut().zip(self.images.lock().get(node)) {
+            image.root.clone_from(root);
+        }
+        host.replace(&inside.run(|| Host::make(&home))?)
     }
 
     /// Determined for the first node only: all are started in the same way.
@@ -250,9 +266,7 @@ impl Drop for Hosts {
     fn drop(&mut self) {
         for (host, home, _) in std::mem::take(&mut self.held).into_values() {
             drop(host);
-            if !*self.is_superseded.get_mut() {
-                sandbox::tidy(&home.folder);
-            }
+            sandbox::tidy(&home.folder);
         }
     }
 }

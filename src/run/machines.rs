@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 use std::path::{Path, PathBuf};
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 use std::time::{Instant, SystemTime};
 
 use parking_lot::Mutex;
@@ -13,6 +13,7 @@ use super::backend::Backend;
 use super::folder::Folder;
 use super::initial_files::InitialFiles;
 use super::plan::ClusterPlan;
+use super::volumes::Mount;
 use clients::load::WrittenValues;
 use cluster::{Change, NodeSpec, Tracing, sandbox};
 use histories::history::machine::{LostBytes, MachineEvidence, Seen};
@@ -41,6 +42,10 @@ struct Machine {
     tracer: Option<Arc<Tracer>>,
     /// `None`: the workload has no wipe.
     initial: Option<InitialFiles>,
+    /// The folders of its own volumes with names, and what they had at its first start: a job may have filled them.
+    volumes: (Vec<PathBuf>, OnceLock<InitialFiles>),
+    /// The volumes that it can write to, and that other nodes mount too.
+    shared: Vec<Root>,
     has_disk: bool,
     damages: Mutex<Damages>,
 }
@@ -58,6 +63,7 @@ pub struct NodeMachines {
     machines: BTreeMap<String, Machine>,
     /// A time before the first start of a node, and after its directory was filled.
     since: SystemTime,
+    load_began: OnceLock<SystemTime>,
     damaged: Mutex<BTreeSet<String>>,
 }
 
@@ -85,7 +91,16 @@ impl NodeMachines {
             // A working directory for all nodes is the user's, unless each writes to a private copy of it.
             let is_own = !spec.jail.own.is_empty() || confinement.common_cwd.is_none();
             let private = spec.jail.own.iter().skip(1).map(|host| (sandbox::private_files(host), "/".into()));
-            let roots = is_own.then(|| (dir.clone(), PathBuf::new())).into_iter().chain(private).collect();
+            let named = |is_shared| {
+                let mounts = node.process.mounts.iter().filter(move |mount| mount.is_shared == is_shared);
+                mounts.filter_map(Mount::named_folder)
+            };
+            let roots = is_own
+                .then(|| (dir.clone(), PathBuf::new()))
+                .into_iter()
+                .chain(private)
+                .chain(named(false))
+                .collect();
             let initial = node.may_be_reset.then(|| InitialFiles::of(&node.process, folder)).transpose();
             let initial =
                 initial.map_err(|error| format!("the files of {} cannot be read: {error}", spec.id))?;
@@ -97,6 +112,8 @@ impl NodeMachines {
                     tracing,
                     tracer: spec.tracer.clone().map(|(tracer, _)| tracer),
                     initial,
+                    volumes: (named(false).map(|(folder, _)| folder).collect(), OnceLock::new()),
+                    shared: named(true).collect(),
                     has_disk: node.has_disk,
                     damages: Mutex::default(),
                 },
@@ -106,8 +123,35 @@ impl NodeMachines {
             backend: Arc::clone(backend),
             machines,
             since: SystemTime::now(),
+            load_began: OnceLock::new(),
             damaged: Mutex::default(),
         })
+    }
+
+    /// Notes that the load begins.
+    pub fn begin(&self) {
+        self.load_began.get_or_init(SystemTime::now);
+    }
+
+    /// Before a start of `node`: notes what a wipe sets its volumes back to.
+    pub fn keep_volumes(&self, node: &str) -> io::Result<()> {
+        let Some(Machine { volumes: (folders, kept), initial: Some(_), .. }) = self.machines.get(node) else {
+            return Ok(());
+        };
+        if kept.get().is_none() {
+            // Only one thread starts a node.
+            let _ = kept.set(InitialFiles::of_folders(folders.clone())?);
+        }
+        Ok(())
+    }
+
+    /// The place of a volume that `node` shares with others, and in which files have changed under the load.
+    pub fn unreached(&self, node: &str) -> Option<String> {
+        let (shared, since) = (&self.machines.get(node)?.shared, *self.load_began.get()?);
+        let has_changed = |root: &&Root| {
+            !tree::written(std::slice::from_ref(root), since).is_ok_and(|files| files.is_empty())
+        };
+        shared.iter().find(has_changed).map(|(_, place)| place.display().to_string())
     }
 
     pub fn change(&self, node: &str, change: Change) {
@@ -231,7 +275,10 @@ impl NodeMachines {
             .ok_or("a node can get new files only if the workload has a `wipe` or [members]")?;
         // As for `damage`.
         self.change(node, Change::Checkpoint);
-        let restored = self.backend.renew(node, initial);
+        let restored = self.backend.renew(node, initial).and_then(|(files, bytes)| {
+            let more = machine.volumes.1.get().map_or(Ok((0, 0)), InitialFiles::restore)?;
+            Ok((files + more.0, bytes + more.1))
+        });
         restored.map_err(|error| format!("the files of {node} could not be set back: {error}"))
     }
 

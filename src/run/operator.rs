@@ -1,16 +1,19 @@
 //! An operator's work on the real cluster: commands, requests to the client program, members and versions.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::io::{self, Read as _, Seek as _};
+use std::process::{self, Stdio};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use tokio::task::JoinHandle;
 
 use super::assertions::files;
-use super::commands::Purpose;
+use super::commands::{OUTPUT_LINES, Purpose};
 use super::context::RunContext;
 
 use super::plan::Site;
+use cluster::Change;
 use histories::history::Outcome;
 use histories::history::machine::{MachineEvidence, Seen};
 use reports::results::Failure;
@@ -22,24 +25,56 @@ use workload::{Needs, Workload};
 const NEEDS_WITHIN: Duration = Duration::from_secs(60);
 const POLL: Duration = Duration::from_millis(5);
 
-/// Runs the check of `[needs]` as a command of the first node on each machine, which has what the nodes will have.
+/// Runs `client` of `[needs]` here, and `check` as a command of the first node on each machine, which has what the nodes will have.
 ///
 /// # Errors
 /// Something is not installed.
 pub(super) fn check_needs(shared: &RunContext, workload: &Workload) -> Result<(), Failure> {
+    let Some(needs) = &workload.needs else { return Ok(()) };
+    needs.client.iter().try_for_each(|check| check_here(shared, needs, check))?;
     let mut seen = BTreeSet::new();
     let mut first =
         shared.plan.ids.iter().zip(&shared.plan.sites).filter(|(_, site)| seen.insert(&site.machine));
-    first.try_for_each(|node| check_needs_at(shared, workload, node))
+    first.try_for_each(|node| check_needs_at(shared, needs, node))
 }
 
-fn check_needs_at(
-    shared: &RunContext,
-    workload: &Workload,
-    (node, site): (&String, &Site),
-) -> Result<(), Failure> {
-    let Some((Needs { check, install }, commands)) = workload.needs.as_ref().zip(shared.commands.as_ref())
-    else {
+fn check_here(shared: &RunContext, needs: &Needs, check: &str) -> Result<(), Failure> {
+    let run = || {
+        let (mut output, until) = (tempfile::tempfile()?, Instant::now() + NEEDS_WITHIN);
+        let mut shell = process::Command::new("sh");
+        let mut child = shell
+            .args(["-c", check])
+            .stdin(Stdio::null())
+            .stdout(output.try_clone()?)
+            .stderr(output.try_clone()?)
+            .spawn()?;
+        while child.try_wait()?.is_none() && Instant::now() < until && !shared.interrupt.asked() {
+            std::thread::sleep(POLL);
+        }
+        child.kill()?;
+        let (status, mut text) = (child.wait()?, Vec::new());
+        output.rewind().and_then(|()| output.read_to_end(&mut text))?;
+        io::Result::Ok((
+            status.code(),
+            String::from_utf8_lossy(&text).lines().map(str::to_owned).collect::<Vec<_>>(),
+        ))
+    };
+    let failure = |why| Failure { what: format!("the `client` of [needs] {why}"), ..Failure::default() };
+    match run().map_err(|error| failure(format!("cannot be run: {error}")))? {
+        _ if shared.interrupt.asked() => Ok(()),
+        (Some(0), _) => Ok(()),
+        (Some(_), log) => Err(missing(needs, "", log[log.len().saturating_sub(OUTPUT_LINES)..].to_vec())),
+        (None, _) => Err(failure("did not end".to_owned())),
+    }
+}
+
+fn missing(Needs { install, .. }: &Needs, place: &str, log: Vec<String>) -> Failure {
+    let what = format!("something that this workload needs is missing{place}. To install it: {install}");
+    Failure { what, log, install: Some(install.as_str().into()), ..Failure::default() }
+}
+
+fn check_needs_at(shared: &RunContext, needs: &Needs, (node, site): (&String, &Site)) -> Result<(), Failure> {
+    let Some((check, commands)) = needs.check.as_deref().zip(shared.commands.as_ref()) else {
         return Ok(());
     };
     let until = Instant::now() + NEEDS_WITHIN;
@@ -50,11 +85,7 @@ fn check_needs_at(
     while !shared.interrupt.asked() {
         match commands.outcome(node, Purpose::Fault) {
             Some(CommandEnd { code: Some(0), .. }) => break,
-            Some(CommandEnd { output, .. }) => {
-                let what =
-                    format!("something that this workload needs is missing{place}. To install it: {install}");
-                return Err(Failure { install: Some(install.as_str().into()), ..failure(what, output) });
-            }
+            Some(CommandEnd { output, .. }) => return Err(missing(needs, &place, output)),
             None if Instant::now() >= until => {
                 return Err(failure("the `check` of [needs] did not end".to_owned(), Vec::new()));
             }
@@ -103,7 +134,8 @@ impl Operator for RealOperator {
         }
         let argv = situations.words(plan, node, &command.text, subject)?;
         self.shared.assertions.before_start(&files::commands(node));
-        let env = situations.render_anew(plan, node)?.map(|now| now.env).unwrap_or_default();
+        let env =
+            situations.render_anew(plan, node)?.map(|now| now.outside.unwrap_or(now.env)).unwrap_or_default();
         commands.as_ref().ok_or("the workload has no commands")?.begin(node, Purpose::Fault, argv, env)
     }
 
@@ -152,8 +184,22 @@ impl Operator for RealOperator {
     fn set_version(&mut self, node: &str, version: &str, fault: u64) -> Result<(), String> {
         let RunContext { plan, situations, recorder, .. } = &*self.shared;
         situations.changes().are_new = true;
-        let before = situations.render_anew(plan, node)?.map(|before| before.files).unwrap_or_default();
+        let (before, image) =
+            situations.render_anew(plan, node)?.map(|it| (it.files, it.image)).unwrap_or_default();
         situations.changes().versions.insert(node.to_owned(), version.to_owned());
+        if let Some(root) = situations
+            .render_anew(plan, node)?
+            .and_then(|now| now.image)
+            .filter(|root| Some(root) != image.as_ref())
+        {
+            // The tracer holds files of the old mount, through which no later power loss could undo anything.
+            self.shared.machines.change(node, Change::Checkpoint);
+            self.shared.hosts.change_image(node, root);
+            self.shared
+                .hosts
+                .replace(node)
+                .map_err(|error| format!("the new image of {node} cannot be mounted: {error}"))?;
+        }
         let seen = Seen::Version {
             version: version.to_owned(),
             at_ms: recorder.clock().elapsed().as_millis() as u64,

@@ -24,7 +24,6 @@ use super::options::Options;
 use super::outcome::{LoadOutcome, Outcome, not_understood};
 use super::stage::{self, Stage, WATCH_POLL};
 use super::system::{SetupError, System};
-use super::undeclared::Undeclared;
 use super::world::RealWorld;
 use super::{bypass, first_messages, libraries, programs, requests, setup};
 use crate::output::disk;
@@ -149,6 +148,8 @@ impl<'a> Running<'a> {
             shared.machines.checkpoint();
         }
         shared.backend.begin();
+        shared.machines.begin();
+        shared.jobs.iter().for_each(|jobs| jobs.begin(shared));
         shared.phase(Phase::Main);
         let (outbox, inbox) = mpsc::channel();
         let world =
@@ -381,18 +382,19 @@ fn shut_down(shared: Arc<RunContext>, runtime: Runtime, messages: MessageLog, ou
         outcome.failures.splice(..0, slip);
         outcome.notes.extend(routing.end(&shared.traffic));
     }
-    // A port that was opened after the start. Whether peers have missed it cannot be told.
-    if let Some(sentence) = Undeclared::find(&shared).sentence() {
-        shared.recorder.doubt(&sentence);
-        outcome.notes.push(format!("{sentence}, so no peer could reach it"));
+    for why in shared.doubts() {
+        shared.recorder.doubt(&why);
+        outcome.notes.push(why);
     }
     shared.bypasses.stop();
     for (from, to, seen) in shared.bypasses.all() {
         shared.recorder.nemesis(None, &Event::Bypass { from, to, seen });
     }
     for trouble in shared.network.link_problems() {
+        shared.recorder.doubt(&trouble.to_string());
         outcome.fail(trouble.to_string());
     }
+    shared.jobs.iter().filter_map(|jobs| jobs.shut_down().err()).for_each(|error| outcome.fail(error));
     if let Some(Err(error)) = shared.commands.as_ref().map(|commands| commands.shut_down()) {
         outcome.fail(error);
     }

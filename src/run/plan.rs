@@ -11,6 +11,7 @@ use regex::Regex;
 
 use super::assertions::files;
 use super::folder::Folder;
+use super::volumes::{self, Mount};
 use checks::Offer;
 use cluster::UNBUFFERED;
 use cluster::sandbox::Limits;
@@ -19,7 +20,8 @@ use workload::fault::files::FileChange;
 use workload::fault::roster::Roster;
 use workload::fault::{CLIENTS, Demand, Traced};
 use workload::{
-    Action, ClusterSpec, Container, NodeFacts, PeerFacts, Workload, render_command, render_node, render_setup,
+    Action, ClusterSpec, Container, Job, NodeFacts, PeerFacts, Restart, Workload, render_command, render_job,
+    render_node, render_setup,
 };
 
 /// The address on which nodes listen that have no network of their own.
@@ -47,7 +49,7 @@ type Link<'a> = &'a dyn Fn(&str, &str, u16) -> Result<(String, u16), String>;
 /// What the backend has given the nodes. Templates need it, so the links exist before the plan.
 pub struct Addresses<'a> {
     pub sites: Vec<Site>,
-    /// The id and address of each node that has a network of its own.
+    /// The id and address of each node and job that has a network of its own.
     pub hosts: Vec<(String, Ipv4Addr)>,
 
     /// The address at which the first reaches this port of the second.
@@ -68,6 +70,7 @@ pub struct ClusterPlan {
     /// What is needed to render a node's templates again, if that or a command of the user may be asked for.
     pub later: Option<(Workload, Vec<NodeFacts>)>,
     pub setup: Vec<StepPlan>,
+    pub jobs: Vec<JobPlan>,
     pub program: Option<ProgramPlan>,
     /// As in [`Addresses::hosts`], and again for each further name of a node.
     pub hosts: Vec<(String, Ipv4Addr)>,
@@ -104,14 +107,32 @@ pub struct NodePlan {
     pub forbid_in_log: Vec<Regex>,
     /// Whether it is not started until it joins.
     pub is_spare: bool,
-    /// The nodes that are ready before its first start.
+    /// The nodes and jobs that are ready before its first start.
     pub after: Vec<String>,
     /// A command that succeeds once it is ready.
     pub ready: Option<Vec<String>>,
     pub ready_within: Duration,
+    /// As in [`ClusterSpec`].
+    pub asked_ports: Option<Vec<u16>>,
+    pub restart: Restart,
+    pub stop_within: Duration,
+    /// The variables of the user's commands, if these run beside its image.
+    pub outside: Option<BTreeMap<String, String>>,
 }
 
-/// What nodes and client programs have in common.
+/// A `[[job]]`. What a node has too means the same.
+#[derive(Debug)]
+pub struct JobPlan {
+    pub process: ProcessPlan,
+    /// Whether it is ready only when it has ended with exit code 0.
+    pub ends: bool,
+    pub after: Vec<String>,
+    pub ready: Option<Vec<String>>,
+    pub ready_within: Duration,
+    pub restart: Restart,
+}
+
+/// What nodes, jobs and client programs have in common.
 #[derive(Debug)]
 pub struct ProcessPlan {
     pub id: String,
@@ -125,6 +146,7 @@ pub struct ProcessPlan {
     pub hostname: String,
     /// The image in which it runs.
     pub container: Option<Container>,
+    pub mounts: Vec<Mount>,
     pub log_limit: u64,
     pub confinement: Confinement,
 }
@@ -210,6 +232,14 @@ impl ClusterPlan {
         self.ids.iter().position(|id| id == node)
     }
 
+    pub fn node(&self, id: &str) -> Option<&NodePlan> {
+        self.place_of(id).map(|place| &self.nodes[place])
+    }
+
+    pub fn container(&self, node: &str) -> Option<&Container> {
+        self.node(node)?.process.container.as_ref()
+    }
+
     /// # Errors
     /// A link is missing, or a template fails with these addresses.
     pub fn resolve(workload: &Workload, folder: &Folder, addresses: &Addresses<'_>) -> Result<Self, String> {
@@ -245,9 +275,14 @@ impl ClusterPlan {
             });
         }
         let mut hosts = addresses.hosts.clone();
-        for (spec, (id, address)) in workload.layout().of_nodes().zip(&addresses.hosts) {
-            hosts.extend(spec.names.iter().filter(|name| *name != id).map(|name| (name.clone(), *address)));
+        let specs = workload.layout().of_nodes().chain(workload.jobs.iter().map(|job| &job.spec));
+        for (spec, (id, address)) in specs.zip(&addresses.hosts) {
+            let names = spec.names.iter().chain(spec.wiring.attachments.iter().flat_map(|own| &own.names));
+            hosts.extend(
+                histories::unique(names).filter(|name| *name != id).map(|name| (name.clone(), *address)),
+            );
         }
+        let jobs = (roster.len() + 1..).zip(&workload.jobs).map(|numbered| job(workload, folder, numbered));
         Ok(Self {
             ids: roster.nodes.clone(),
             sites: addresses.sites.clone(),
@@ -256,6 +291,7 @@ impl ClusterPlan {
             later: needs_operator(workload).then(|| (workload.clone(), all_facts)),
             nodes,
             setup,
+            jobs: jobs.collect::<Result<_, _>>()?,
             program: program(workload, folder, addresses)?,
             hosts,
             leader: cluster.nodes.iter().position(|id| Some(id) == cluster.leader.as_ref()),
@@ -274,7 +310,8 @@ fn needs_operator(workload: &Workload) -> bool {
         || !(members.spare.is_empty() && versions.is_empty() && commands.is_empty())
         || members.join.is_some()
         || members.leave.is_some()
-        || workload.needs.is_some()
+        || workload.needs.as_ref().is_some_and(|needs| needs.check.is_some())
+        || workload.containers().any(|it| !(it.post_start.is_empty() && it.pre_stop.is_empty()))
         || workload.layout().of_nodes().any(|spec| spec.ready.is_some())
 }
 
@@ -347,6 +384,11 @@ fn node(
             .map(|writer| files::of(&files::root(folder), writer))
             .into(),
     };
+    let of_others = Vec::from_iter(layout.volumes_of_others(place));
+    let mounts = cluster
+        .container
+        .as_ref()
+        .map(|it| volumes::of(it, (&roster[place], &facts.dir), folder, &of_others));
     let process = ProcessPlan {
         id: roster[place].clone(),
         argv: rendered.argv,
@@ -356,6 +398,7 @@ fn node(
         cwd: cluster.cwd.as_ref().unwrap_or(&facts.dir).clone(),
         hostname: layout.hostname(place).to_owned(),
         container: cluster.container.clone(),
+        mounts: mounts.unwrap_or_default(),
         log_limit: cluster.log_limit,
         confinement: Confinement { assertions, ..confinement(workload, cluster, place) },
     };
@@ -387,14 +430,47 @@ fn node(
         has_disk: workload.cluster.durability == Durability::Disk && place < roster.with_clients,
         forbid_in_log: cluster.forbid_in_log.clone(),
         is_spare: roster.members.spare.contains(&roster[place]),
-        after: layout
-            .earlier(place)
-            .into_iter()
-            .filter(|node| !roster.members.spare.contains(node))
-            .cloned()
-            .collect(),
+        after: earlier(workload, &roster[place]),
         ready: ready.transpose().map_err(|error| error.message)?,
         ready_within: cluster.ready_within,
+        asked_ports: cluster.asked_ports.clone(),
+        restart: cluster.restart,
+        stop_within: cluster.stop_within,
+        outside: rendered.outside,
+    })
+}
+
+fn earlier(workload: &Workload, id: &str) -> Vec<String> {
+    let all = workload.layout().earlier(id).into_iter();
+    all.filter(|node| !workload.roster.members.spare.contains(node)).cloned().collect()
+}
+
+/// `number`: as in [`Confinement`].
+fn job(workload: &Workload, folder: &Folder, (number, job): (usize, &Job)) -> Result<JobPlan, String> {
+    let (Job { name, spec, ends }, dir) = (job, folder.nodes().join(&job.name));
+    let (rendered, ready) = render_job(job, &workload.vars).map_err(|error| error.to_string())?;
+    let process = ProcessPlan {
+        id: name.clone(),
+        argv: rendered.argv,
+        env: rendered.env,
+        files: BTreeMap::new(),
+        cwd: dir.clone(),
+        hostname: job.hostname().to_owned(),
+        container: spec.container.clone(),
+        mounts: spec.container.iter().flat_map(|it| volumes::of(it, (name, &dir), folder, &[])).collect(),
+        dir,
+        log_limit: spec.log_limit,
+        confinement: confinement(workload, spec, number),
+    };
+    // The flag that gives nodes more time is to help jobs too.
+    let ready_within = spec.ready_within.max(workload.cluster.ready_within);
+    Ok(JobPlan {
+        process,
+        ends: *ends,
+        after: earlier(workload, name),
+        ready,
+        ready_within,
+        restart: spec.restart,
     })
 }
 
@@ -415,6 +491,7 @@ fn program(
         cwd: dir,
         hostname: CLIENTS.to_owned(),
         container: None,
+        mounts: Vec::new(),
         log_limit: cluster.log_limit,
         confinement: Confinement { assertions, ..confinement(workload, cluster, workload.roster.len()) },
     };

@@ -13,6 +13,7 @@ use super::backend::Backend;
 use super::commands::{self, Commands};
 use super::folder::Folder;
 use super::jail::{Hosts, jail};
+use super::jobs::Jobs;
 use super::libraries::LibraryConsole;
 use super::machines::{NodeMachines, note_on_reboots};
 use super::options::Options;
@@ -52,11 +53,11 @@ impl Surroundings<'_> {
             None => (jail(process, self.options, self.folder, &mut env)?, None),
         };
         if let Some(machine) = self.network.machine(&process.id) {
-            let network = (&machine.inside, &self.plan.hosts[..]);
+            let names = &self.plan.hosts[..];
             jail.machine.extend(machine.inside.path());
             match image {
-                Some(image) => hosts.add_guest((process, image), network, &mut jail)?,
-                None => hosts.add(process, self.folder, network, &mut jail)?,
+                Some(image) => hosts.add_guest((process, image), (machine, names), &mut jail)?,
+                None => hosts.add(process, self.folder, (&machine.inside, names), &mut jail)?,
             }
         }
         Ok(NodeSpec {
@@ -93,6 +94,7 @@ impl Surroundings<'_> {
 pub(super) struct Nodes {
     pub cluster: Cluster,
     pub commands: Option<Box<dyn Commands>>,
+    pub jobs: Option<Jobs>,
     pub machines: NodeMachines,
     pub hosts: Hosts,
     /// Notes for the report.
@@ -128,9 +130,13 @@ pub(super) fn prepare(
             ..spec
         });
     }
+    let jobs = Jobs::prepare(around, &mut hosts).map_err(SetupError::harness)?;
     let mut notes = around.backend.furnish(&plan.nodes).map_err(SetupError::harness)?;
     // Before the nodes get their tracers: steps are not traced.
-    let beside = specs.iter().map(|spec| around.asserting(&files::commands(&spec.id), spec.clone()));
+    let beside = specs.iter().zip(&plan.nodes).map(|(spec, node)| match &node.outside {
+        Some(env) => Ok(NodeSpec { env: env.clone(), ..outside_its_image(spec) }),
+        None => around.asserting(&files::commands(&spec.id), spec.clone()),
+    });
     let beside = beside.collect::<Result<Vec<_>, _>>()?;
     let steps = plan.setup.iter().enumerate().map(|(number, step)| NodeSpec {
         id: steps::name(number),
@@ -140,7 +146,8 @@ pub(super) fn prepare(
         ..if step.is_request { outside_its_image(&specs[step.node]) } else { beside[step.node].clone() }
     });
     let mut all: Vec<NodeSpec> = steps.collect();
-    let commands = plan.later.as_ref().map(|_| commands::specs(&beside, &specs, |name| around.log(name)));
+    let commands =
+        plan.later.as_ref().map(|_| commands::specs(plan, &beside, &specs, |name| around.log(name)));
     let commands = commands.map(|specs| around.backend.commands(around.launch(), specs, &plan.nodes));
     let commands = commands.transpose().map_err(SetupError::harness)?;
     for spec in &mut specs {
@@ -159,7 +166,7 @@ pub(super) fn prepare(
     for node in plan.nodes.iter().filter(|node| !node.forbid_in_log.is_empty()) {
         forbid_in_log(node, &cluster, around.recorder);
     }
-    Ok(Nodes { cluster, commands, machines, hosts, notes })
+    Ok(Nodes { cluster, commands, jobs, machines, hosts, notes })
 }
 
 /// `spec` with this machine's files and variables, if it has an image. It keeps its network, which is the first of its namespaces.

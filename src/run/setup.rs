@@ -8,10 +8,12 @@ use tokio::runtime::Handle;
 
 use super::assertions::AssertionWatch;
 use super::bring_up::bring_up;
+use super::client_ports::ClientPorts;
 use super::commands::Situations;
 use super::context::{Readiness, RunContext};
 use super::events::Events;
 use super::folder::Folder;
+use super::hooks::Hooks;
 use super::limits::LimitWatch;
 use super::messages::MessageLog;
 use super::options::Options;
@@ -21,7 +23,6 @@ use super::processes::{self, Nodes, Surroundings};
 use super::routed::Routing;
 use super::suspended::SuspensionWatch;
 pub use super::system::{SetupError, System};
-use super::undeclared::{Undeclared, forget_files};
 use super::{at, backend, earlier_data, elect, libraries, operator, programs, starved};
 use checks::Capability;
 use clients::client::program::{Library, Programs};
@@ -33,7 +34,7 @@ use cluster::ports::PortBlock;
 use histories::history::nemesis::{Declared, Event, Run};
 use histories::history::recorder::Recorder;
 use histories::history::{Contract, Phase};
-use network::machine::{self, Machine};
+use network::machine::{self, Machine, Wiring};
 use network::{Addressing, LinkProblem};
 use reports::progress::{Progress, RunEvent};
 use reports::results::Failure;
@@ -54,6 +55,7 @@ pub fn system(workload: &Workload, options: &Options, folder: &Folder) -> Result
         declared.premises = workload.requests.iter().filter_map(|request| request.declared()).collect();
     });
     recorder.nemesis(None, &Event::Phase(Phase::Setup));
+    workload.cluster.doubts.iter().for_each(|why| _ = recorder.doubt(why));
     let mut notes = Vec::new();
     let machines = match workload.cluster.host_network {
         _ if !workload.offer().has(Capability::Sandbox) => None,
@@ -74,22 +76,10 @@ pub fn system(workload: &Workload, options: &Options, folder: &Folder) -> Result
             })
             .ok(),
     };
-    let start = |workload: &Workload, addressing| {
+    let attempt = |addressing| {
         let system = assemble(workload, options, folder, &recorder, (addressing, machines.clone()))?;
         let up = operator::check_needs(&system.shared, workload).map_err(SetupError::System);
         let up = up.and_then(|()| bring_up(options, &system));
-        Ok::<_, SetupError>((system, up))
-    };
-    let attempt = |addressing| {
-        let (mut system, mut up) = start(workload, addressing)?;
-        let undeclared = Undeclared::after_the_start(&system.shared);
-        if let Some(sentence) = undeclared.sentence().filter(|_| !options.interrupt.asked()) {
-            system.shared.hosts.supersede();
-            abandon(system)?;
-            forget_files(workload, folder).map_err(SetupError::Folder)?;
-            (system, up) = start(&undeclared.declared_in(workload), addressing)?;
-            system.notes.push(format!("{sentence}; the nodes were started anew, with links to it"));
-        }
         // It is the reason if a node did not become ready, and would make a correct one fail later.
         if let Some(why) = system.shared.backend.obstacle().or_else(|| system.shared.backend.lost()) {
             return Err(SetupError::harness(why));
@@ -161,9 +151,12 @@ pub fn unstarted(workload: &Workload, options: &Options, folder: &Folder) -> Res
     Ok(system)
 }
 
-/// How many private networks there are: one for each node, and one for a client program.
-fn networks(workload: &Workload) -> usize {
-    workload.roster.len() + usize::from(workload.client.program.is_some())
+/// The private networks: one for each node, for a client program, and for each job.
+fn networks(workload: &Workload) -> Vec<Wiring> {
+    let mut all: Vec<Wiring> = workload.layout().of_nodes().map(|spec| spec.wiring.clone()).collect();
+    all.extend(workload.client.program.as_ref().map(|_| Wiring::of_host(&all)));
+    all.extend(workload.jobs.iter().map(|job| job.spec.wiring.clone()));
+    all
 }
 
 /// Everything but the nodes' processes: ports, links, directories, clients.
@@ -191,9 +184,10 @@ fn assemble(
     let load = Arc::new(load.with_status_probes(workload.client.probe.is_some()));
     // A command may name one by a relative path, which is made absolute only if it exists.
     directories(workload, folder).iter().try_for_each(std::fs::create_dir_all).map_err(SetupError::Folder)?;
+    let with_jobs = ids.iter().chain(workload.jobs.iter().map(|job| &job.name));
     let addresses = Addresses {
         sites: backend.sites(),
-        hosts: ids.iter().filter_map(|id| Some((id.clone(), network.machine(id)?.address))).collect(),
+        hosts: with_jobs.filter_map(|id| Some((id.clone(), network.machine(id)?.address))).collect(),
         link: &|from, to, port| backend.address(from, to, port),
     };
     let plan = ClusterPlan::resolve(workload, folder, &addresses).map_err(SetupError::harness)?;
@@ -224,11 +218,22 @@ fn assemble(
         progress.event(&RunEvent::Phase(Phase::Setup));
     }
     let (outbox, events) = mpsc::channel();
-    let Nodes { cluster, commands, machines, hosts, notes } = processes::prepare(&around, &targets, outbox)?;
+    let Nodes { cluster, commands, jobs, machines, hosts, mut notes } =
+        processes::prepare(&around, &targets, outbox)?;
+    notes.extend(network.without_relay().map(|why| {
+        format!("the nodes reached only the declared ports of each other, because frames cannot be relayed here ({why})")
+    }));
+    let has_own_clients = programs.is_none()
+        && routing.is_none()
+        && targets.libraries().next().is_none()
+        && targets.protocol().transport() != Transport::Stdio;
     // From empty records of the links, checks would conclude that the nodes sent each other nothing.
     let record = |path| if offer.has(Capability::Messages) { path } else { PathBuf::from("/dev/null") };
     let shared = Arc::new(RunContext {
         situations: Situations::of(&plan),
+        hooks: Hooks::of(&plan),
+        client_ports: ClientPorts::of(&plan, has_own_clients),
+        jobs,
         plan,
         assertions,
         cluster,
@@ -279,11 +284,12 @@ fn check_open_files_limit(workload: &Workload) -> Result<(), SetupError> {
     /// For each pair: two connections, each with two sockets.
     const PAIR: u64 = 4;
     /// For each node: its pipes, log and networks.
-    const NODE: u64 = 16;
+    const NODE: u64 = 20;
     /// The harness's own.
     const PROCESS: u64 = 64;
     let most_ports = workload.layout().of_nodes().map(|spec| spec.further_ports(0).count()).max();
-    let (nodes, ports) = (workload.roster.len() as u64, 1 + most_ports.unwrap_or(0) as u64);
+    let (nodes, ports) =
+        ((workload.roster.len() + workload.jobs.len()) as u64, 1 + most_ports.unwrap_or(0) as u64);
     let has_sockets = u64::from(workload.client.maelstrom.is_none());
     let pairs = has_sockets * nodes * nodes.saturating_sub(1);
     let clients = has_sockets * u64::from(workload.load.clients) * nodes;
@@ -339,8 +345,7 @@ pub(super) fn record_contract(
         views: workload.cluster.views,
         keeps_clock: workload.cluster.keeps_clock,
         removals_told: protocol.tells_removals(),
-        shares: !workload.cluster.shared.is_empty()
-            || workload.containers().any(|it| it.shared().next().is_some()),
+        shares: !workload.cluster.shared.is_empty() || workload.layout().shares_volumes(),
         hides_own: !workload.cluster.own_messages,
         types_blindly: protocol.types_blindly(),
         tells_ready: protocol.has_ready_line(),

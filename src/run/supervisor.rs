@@ -7,7 +7,9 @@
 //! A node that exits during startup may need a later one, so it is restarted once another node listens. Each such
 //! restart needs one more listening node than the last. If no other node is pending, but the node had connected to
 //! peers or was refused, they may not be ready: it is retried until `ready-within` expires. A node that exits for
-//! other reasons is not restarted.
+//! other reasons is restarted only if its `restart` says so.
+//!
+//! A job starts when no node can, so that it finds the nodes listening that do not wait for it.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
@@ -15,9 +17,12 @@ use std::time::{Duration, Instant};
 
 use super::context::RunContext;
 use super::events::{Ended, Events};
+use super::jobs::JobStart;
 use super::system::System;
 use super::time_limit::CpuAwareTimeout;
 use cluster::NodeState;
+use reports::results::Failure;
+use workload::fault::world::Exit;
 
 /// Minimum time between restarts of a node whose peers are not ready.
 const RETRY_INTERVAL: Duration = Duration::from_millis(500);
@@ -35,6 +40,7 @@ pub struct Supervisor<'a> {
     /// Whether a node did not listen in time, so that the rest is started at once.
     hurries: bool,
     starts: BTreeMap<String, Start<'a>>,
+    jobs: Vec<JobStart<'a>>,
     /// Whether a node that listens counts as ready for those that come `after` it.
     pub goes_by_ports: bool,
 }
@@ -51,6 +57,7 @@ pub struct Started {
 pub enum Failed {
     /// The first exit, which has probably caused the others.
     Exit(Ended),
+    Job(Box<Failure>),
     Harness(String),
 }
 
@@ -90,6 +97,7 @@ impl<'a> Supervisor<'a> {
             starting: None,
             hurries: false,
             starts: BTreeMap::new(),
+            jobs: JobStart::all(shared),
             goes_by_ports: false,
         }
     }
@@ -106,12 +114,20 @@ impl<'a> Supervisor<'a> {
     /// Starts the next node if it is due, and those again that may have been waiting for another.
     pub fn advance(&mut self) -> Result<Vec<Started>, Failed> {
         let (plan, mut started, mut is_hopeless) = (&self.shared.plan, Vec::new(), false);
-        if let Some(place) = self.next_due() {
-            started.push(Started { place, pid: self.start(&plan.ids[place])?, after: None });
+        let of_job = |failure| Failed::Job(Box::new(failure));
+        self.jobs.iter_mut().try_for_each(JobStart::watch).map_err(of_job)?;
+        if !self.waits_for_a_node() {
+            let is_due = |job: &JobStart<'_>| !job.is_started() && self.are_ready(&job.plan.after);
+            let job = self.jobs.iter().position(is_due);
+            if let Some(place) = self.next_due() {
+                started.push(Started { place, pid: self.start(&plan.ids[place])?, after: None });
+            } else if let Some(job) = job {
+                self.jobs[job].start().map_err(of_job)?;
+            }
         }
         self.watch(Duration::ZERO)?;
         for end in std::mem::take(&mut self.exited) {
-            match (self.again(&end.node, &end.exit.log), plan.place_of(&end.node)) {
+            match (self.again(&end.node, &end.exit), plan.place_of(&end.node)) {
                 (RestartPolicy::Now(why), Some(place)) => {
                     self.shared.note_exit(&end.node, &end.exit, true);
                     started.push(Started { place, pid: self.start(&end.node)?, after: Some((end, why)) });
@@ -125,9 +141,8 @@ impl<'a> Supervisor<'a> {
         if is_hopeless { Err(Failed::Exit(self.exited.remove(0))) } else { Ok(started) }
     }
 
-    /// The index of the next node to start for the first time; `None` while the previous one does not listen yet, and
-    /// once all were started.
-    fn next_due(&mut self) -> Option<usize> {
+    /// Whether the node that was started last is still given time to listen.
+    fn waits_for_a_node(&mut self) -> bool {
         if let Some((node, time_limit)) = &self.starting {
             // It may need the others, or listen on other ports than the workload says.
             self.hurries |= time_limit.is_over();
@@ -137,15 +152,34 @@ impl<'a> Supervisor<'a> {
             let is_up = self.shared.is_listening(node) || has_command && self.shared.readiness.is_ready(node);
             let is_waited_for = !is_up && self.shared.cluster.is_started(node);
             if is_waited_for && !self.hurries {
-                return None;
+                return true;
             }
             // Opens the links to it at once. Fails only if there is no such node.
             let _ = self.shared.network.node_answered(node);
         }
-        let is_ready = |node: &String| {
-            self.shared.readiness.is_ready(node) || self.goes_by_ports && self.shared.is_listening(node)
-        };
-        let may_start = |place: &usize| self.shared.plan.nodes[*place].after.iter().all(is_ready);
+        false
+    }
+
+    fn are_ready(&self, earlier: &[String]) -> bool {
+        earlier.iter().all(|id| match self.jobs.iter().find(|job| job.plan.process.id == *id) {
+            Some(job) => job.is_ready,
+            None => self.shared.readiness.is_ready(id) || self.goes_by_ports && self.shared.is_listening(id),
+        })
+    }
+
+    /// Whether one that comes after `earlier` cannot start before `node` is ready.
+    fn waits_for(&self, earlier: &[String], node: &str) -> bool {
+        let of_job =
+            |id: &String| self.jobs.iter().find(|job| job.plan.process.id == *id).map(|job| &job.plan.after);
+        earlier.iter().any(|id| {
+            let further = self.shared.plan.node(id).map(|plan| &plan.after).or_else(|| of_job(id));
+            id == node || further.is_some_and(|further| self.waits_for(further, node))
+        })
+    }
+
+    /// The index of the next node to start for the first time, if one may be started.
+    fn next_due(&mut self) -> Option<usize> {
+        let may_start = |place: &usize| self.are_ready(&self.shared.plan.nodes[*place].after);
         let place = self.due.remove(self.due.iter().position(may_start)?)?;
         let ids = &self.shared.plan.ids;
         let time_limit = CpuAwareTimeout::new(self.shared.ready_within / 4, self.shared, ids);
@@ -153,9 +187,14 @@ impl<'a> Supervisor<'a> {
         Some(place)
     }
 
-    /// Whether every node has been started.
+    /// Whether every node has been started, and no job is waited for.
     pub fn is_complete(&self) -> bool {
-        self.due.is_empty()
+        self.due.is_empty() && self.jobs.iter().all(|job| job.is_settled)
+    }
+
+    /// Whether a job is under way. It has its own time limit.
+    pub fn waits_for_a_job(&self) -> bool {
+        self.jobs.iter().any(|job| job.is_started() && !job.is_settled)
     }
 
     /// Starts `node` and returns its pid.
@@ -179,8 +218,8 @@ impl<'a> Supervisor<'a> {
         sent.map(|counters| counters.connections + counters.bytes).sum()
     }
 
-    /// Whether to restart `node`, which has exited and printed `log` last.
-    fn again(&self, node: &str, log: &[String]) -> RestartPolicy {
+    /// Whether to restart `node`, which has exited.
+    fn again(&self, node: &str, exit: &Exit) -> RestartPolicy {
         let nodes = &self.shared.plan.ids;
         // A node behind the router has had no message that could depend on another.
         let start = self.starts.get(node).filter(|_| self.shared.routing.is_none());
@@ -189,16 +228,26 @@ impl<'a> Supervisor<'a> {
         if let Some(new) = listening.difference(&start.listening).next() {
             return RestartPolicy::Now(format!("once {new} was listening"));
         }
+        if self.shared.plan.node(node).is_some_and(|plan| plan.restart.applies(exit.code))
+            && !start.patience.is_over()
+        {
+            let is_early = start.at.elapsed() < RETRY_INTERVAL;
+            return if is_early {
+                RestartPolicy::Later
+            } else {
+                RestartPolicy::Now("as its `restart` says".to_owned())
+            };
+        }
         let is_coming = |(place, other): (usize, &String)| {
             let is_alive = || self.shared.cluster.state(other).is_some_and(NodeState::is_alive);
-            let waits_for_it = self.shared.plan.nodes[place].after.iter().any(|earlier| earlier == node);
+            let waits_for_it = self.waits_for(&self.shared.plan.nodes[place].after, node);
             !listening.contains(other) && (self.due.contains(&place) && !waits_for_it || is_alive())
         };
         if nodes.iter().enumerate().any(is_coming) {
             return RestartPolicy::Later;
         }
         // Such as "Connection refused" or ECONNREFUSED: a link to a closed port counts no connection.
-        let is_refused = || log.iter().any(|line| line.to_lowercase().contains("refused"));
+        let is_refused = || exit.log.iter().any(|line| line.to_lowercase().contains("refused"));
         let needs_others = !listening.is_empty() && (self.sent(node) > start.sent || is_refused());
         match needs_others && !start.patience.is_over() {
             true if start.at.elapsed() < RETRY_INTERVAL => RestartPolicy::Later,

@@ -34,7 +34,7 @@ impl<'a> CpuAwareTimeout<'a> {
 }
 
 /// A node that has been idle for this long has finished starting.
-const IDLE_FOR: Duration = Duration::from_secs(1);
+pub(super) const IDLE_FOR: Duration = Duration::from_secs(1);
 
 /// How long a starting node has been idle.
 #[derive(Default)]

@@ -11,8 +11,8 @@ use tracer::{Counts, Disk, Skew, Tracer};
 use super::commands::Purpose;
 pub use super::context::{Readiness, RunContext};
 use super::introduce::introduce;
-use super::libraries;
 use super::time_limit::{CpuAwareTimeout, Idleness};
+use super::{client_ports, hooks, libraries};
 use checks::Capability;
 use clients::load::Prober;
 use clients::traffic::Passage;
@@ -23,7 +23,9 @@ use histories::history::nemesis::{Edge, Event, FaultChange, LinkTotals};
 use network::LinkPolicy;
 use reports::progress::RunEvent;
 use workload::fault::files::FileChange;
-use workload::fault::world::{Exit, LeaderStatus, Machines, Message, NodeSignal, Standing, World};
+use workload::fault::world::{
+    Exit, LeaderStatus, Machines, Message, NodeSignal, STOP_GRACE, Standing, World,
+};
 use workload::fault::{AtCall, CLIENTS, HowDown, Impairment};
 
 impl RunContext {
@@ -63,7 +65,13 @@ impl RunContext {
             if self.is_program_broken() {
                 break;
             }
+            let hooks = self.hooks.outcome(&node, pid).transpose()?;
+            let prepared = match hooks {
+                Some(()) => client_ports::find(&self, place, until_open.is_over()).await,
+                None => Err("its `post-start` has not ended".to_owned()),
+            };
             let answer = match (&mut prober, &plan.ready) {
+                _ if prepared.is_err() => prepared,
                 (Some(prober), _) if self.may_be_asked(&node) => prober.ready().await,
                 (Some(_), _) => Err("it, or another node, has opened no port".to_owned()),
                 (None, Some(command)) => {
@@ -182,9 +190,31 @@ impl World for RealWorld {
             NodeSignal::Pause => Signal::SIGSTOP,
             NodeSignal::Resume => Signal::SIGCONT,
         };
-        let signals: Vec<_> = orders.iter().map(|(node, order)| (*node, signal(*order))).collect();
-        let sent = self.promptly(|shared| shared.cluster.signal_together(&signals));
-        sent.into_iter().map(|sent| sent.ok().map(|evidence| evidence.pid)).collect()
+        let is_asked = |(node, order): &(&str, NodeSignal)| {
+            let container =
+                self.shared.plan.container(node).filter(|_| *order == NodeSignal::End(HowDown::Stop));
+            container.is_some_and(|it| it.stop_signal.is_some() || !it.pre_stop.is_empty())
+        };
+        let signals: Vec<_> =
+            orders.iter().filter(|it| !is_asked(it)).map(|(node, order)| (*node, signal(*order))).collect();
+        let mut sent = self.promptly(|shared| shared.cluster.signal_together(&signals)).into_iter();
+        let pid = |order: &(&str, NodeSignal)| match is_asked(order) {
+            true => hooks::stop(&self.shared, order.0),
+            false => Some(sent.next()?.ok()?.pid),
+        };
+        orders.iter().map(pid).collect()
+    }
+
+    fn stop_within(&self, node: &str) -> Duration {
+        self.shared.plan.node(node).map_or(STOP_GRACE, |plan| plan.stop_within)
+    }
+
+    fn restarts(&self, node: &str, exit: &Exit) -> bool {
+        self.shared.plan.node(node).is_some_and(|plan| plan.restart.applies(exit.code))
+    }
+
+    fn retransmitted(&self, from: &str, to: &str) -> u64 {
+        self.shared.backend.retransmitted(from, to)
     }
 
     fn start(&mut self, node: &str) {
@@ -331,6 +361,10 @@ impl Machines for RealWorld {
             .map_err(|error| format!("the shared memory of {node} could not be ended: {error}"))?;
         cluster.renew_boot_id(node).map_err(|error| error.to_string())?;
         machines.lose_power(node, torn, targets.written(), recorder.clock())
+    }
+
+    fn unreached(&self, node: &str) -> Option<String> {
+        self.shared.machines.unreached(node)
     }
 
     fn change_files(&mut self, node: &str, change: &FileChange, fault: u64) -> Result<Option<Seen>, String> {

@@ -33,7 +33,7 @@ pub fn may_excuse_own(run: &Run, violation: &Violation) -> bool {
     Proof { write: None, ..Proof::of_own(run, violation) }.explained_by().is_some()
 }
 
-/// A host was lost or late, or a port had no link. What was valid in spite of that stays so.
+/// A host was lost or late, or the nodes lacked something that Docker gives them. What was valid in spite of that stays so.
 fn in_doubt(run: &Run, result: CheckResult) -> CheckResult {
     without(result, |violation| {
         Some(format!("it found `{}`, but the reason may be that {}", violation.kind, run.doubt?))

@@ -74,8 +74,9 @@ pub static IMAGES: Setting = Setting { name: "nodes in images", key: "cluster.im
 pub static HOST_NETWORK: Setting =
     Setting { name: "nodes on this machine's network", key: "cluster.host-network", lacks: &[Simulator] };
 pub static ISOLATED: Setting = Setting { name: "isolated nodes", key: "isolation", lacks: &[Simulator] };
-pub static SETTINGS: [&Setting; 8] =
-    [&HOSTS, &EXTERNAL, &FAILOVER, &MEMBERS, &SHARDS, &IMAGES, &HOST_NETWORK, &ISOLATED];
+pub static PACKETS: Setting = Setting { name: "TCP as packets", key: "cluster.tcp", lacks: &[Simulator] };
+pub static SETTINGS: [&Setting; 9] =
+    [&HOSTS, &EXTERNAL, &FAILOVER, &MEMBERS, &SHARDS, &IMAGES, &HOST_NETWORK, &ISOLATED, &PACKETS];
 
 impl Setting {
     /// The first of `needs` that it lacks.

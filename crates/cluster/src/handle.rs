@@ -166,7 +166,8 @@ impl Cluster {
         self.processes.start(node, stdio, is_terminal)
     }
 
-    /// From its next start on, the node has this command, and these variables in place of those of the same names.
+    /// From its next start on, the node has this command, and its first variables with these in the place of those of the same names.
+    /// It has none of the names `gone`.
     ///
     /// # Errors
     /// There is no such node.
@@ -175,11 +176,34 @@ impl Cluster {
         node: &str,
         argv: Vec<String>,
         env: BTreeMap<String, String>,
+        gone: &[&String],
     ) -> Result<(), ClusterError> {
-        let mut invocation = self.shared.node(node)?.invocation();
-        invocation.0 = argv;
-        invocation.1.extend(env);
+        let known = self.shared.node(node)?;
+        let first = known.spec.env.clone().into_iter().filter(|(name, _)| !gone.contains(&name));
+        *known.invocation() = (argv, first.chain(env).collect());
         Ok(())
+    }
+
+    /// Sends a signal to the program that was started as the process `pid` of a node in a sandbox, and not to its children, as an
+    /// engine stops a container. Returns whether that process is still there.
+    pub fn ask_to_end(&self, node: &str, pid: u32, signal: Signal) -> bool {
+        let Some(known) = self.shared.nodes.get(node) else { return false };
+        // Under the lock, so that the pid cannot be reused.
+        let mut life = known.lock();
+        if life.stage != Stage::Running || life.pid.cast_unsigned() != pid {
+            return false;
+        }
+        life.asked = true;
+        // The keeper has one child, the init. The first child of that is the program, and all others are orphans.
+        let first_child = |parent: Pid| match process::family(parent) {
+            Some(family) => family.get(1).map(|child| child.pid),
+            None => process::table().iter().filter(|it| it.parent == parent).map(|it| it.pid).min(),
+        };
+        if let Some(program) = first_child(life.pid).and_then(first_child) {
+            // It may have ended meanwhile.
+            let _ = nix::sys::signal::kill(nix::unistd::Pid::from_raw(program), signal);
+        }
+        true
     }
 
     /// From its next start on, a node with a /proc of its own reads another `boot_id` there.

@@ -1,4 +1,4 @@
-//! Unpacking what `docker save` and `podman save` write: a manifest, a configuration and layers
+//! Unpacking what `docker save` and `podman save` write, in either format: a manifest, a configuration and layers
 //! (<https://github.com/opencontainers/image-spec/blob/main/layer.md>).
 //!
 //! The archive may be a stranger's, so no path or link in it leads out of the image. Owners, devices and the bits setuid and
@@ -11,6 +11,8 @@ use std::os::unix::fs::{OpenOptionsExt as _, PermissionsExt as _, lchown, symlin
 use std::path::{Path, PathBuf};
 use std::time::{Duration, SystemTime};
 
+use ruzstd::decoding::errors::{FrameDecoderError, ReadFrameHeaderError};
+use ruzstd::decoding::{BlockDecodingStrategy, FrameDecoder};
 use serde::Deserialize;
 use tar::EntryType;
 
@@ -38,6 +40,20 @@ struct Manifest {
     layers: Vec<String>,
 }
 
+/// An index or a manifest in the format of the OCI.
+#[derive(Default, Deserialize)]
+#[serde(default)]
+struct Listing {
+    manifests: Vec<Blob>,
+    config: Option<Blob>,
+    layers: Vec<Blob>,
+}
+
+#[derive(Deserialize)]
+struct Blob {
+    digest: String,
+}
+
 /// Unpacks the one image of `archive` into `folder`, which must not exist.
 ///
 /// # Errors
@@ -62,10 +78,7 @@ fn unpack_all(archive: &Path, folder: &Path) -> io::Result<()> {
     let root = folder.join(ROOT);
     fs::create_dir(folder)?;
     let members = Members::of(archive, &folder.join("plain.tar"))?;
-    let manifests: Vec<Manifest> = serde_json::from_slice(&members.json("manifest.json")?)?;
-    let [manifest] = &manifests[..] else {
-        return Err(invalid(format!("it has {} images instead of one", manifests.len())));
-    };
+    let manifest = members.manifest()?;
     fs::write(folder.join(CONFIG), members.json(&manifest.config)?)?;
     let mut files = Files { root, owner: None, bytes: 0, entries: 0 };
     files.make_folder(&files.root)?;
@@ -113,6 +126,29 @@ impl Members {
         Ok(Self { file, places, links })
     }
 
+    fn manifest(&self) -> io::Result<Manifest> {
+        fn only<T>(mut all: Vec<T>) -> io::Result<T> {
+            let count = all.len();
+            all.pop()
+                .filter(|_| count == 1)
+                .ok_or_else(|| invalid(format!("it has {count} images instead of one")))
+        }
+        if self.open("manifest.json").is_ok() || self.open("index.json").is_err() {
+            return only(serde_json::from_slice(&self.json("manifest.json")?)?);
+        }
+        let path = |blob: &Blob| format!("blobs/{}", blob.digest.replace(':', "/"));
+        let mut name = "index.json".to_owned();
+        // An index may name a further one.
+        for _ in 0..4 {
+            let Listing { manifests, config, layers } = serde_json::from_slice(&self.json(&name)?)?;
+            if let Some(config) = config {
+                return Ok(Manifest { config: path(&config), layers: layers.iter().map(path).collect() });
+            }
+            name = path(&only(manifests)?);
+        }
+        Err(invalid("its index leads to no image"))
+    }
+
     fn open(&self, name: &str) -> io::Result<impl Read + '_> {
         let path = plain(Path::new(name));
         let found = self.places.get(self.links.get(&path).unwrap_or(&path));
@@ -148,11 +184,47 @@ fn decompressed<'a>(reader: impl Read + 'a) -> io::Result<Box<dyn Read + 'a>> {
     let mut reader = BufReader::with_capacity(1 << 16, reader);
     Ok(match reader.fill_buf()? {
         start if start.starts_with(GZIP) => Box::new(flate2::bufread::MultiGzDecoder::new(reader)),
-        start if start.starts_with(ZSTD) => Box::new(
-            ruzstd::decoding::StreamingDecoder::new(reader).map_err(|error| invalid(error.to_string()))?,
-        ),
+        start if start.starts_with(ZSTD) || is_skippable(start) => {
+            Box::new(Frames { reader, frame: FrameDecoder::new() })
+        }
         _ => Box::new(reader),
     })
+}
+
+/// Whether a frame that begins so holds no data (RFC 8878, 3.1.2).
+fn is_skippable(start: &[u8]) -> bool {
+    matches!(start, [0x50..=0x5f, 0x2a, 0x4d, 0x18, ..])
+}
+
+/// The data of all frames of zstd in a stream.
+struct Frames<R> {
+    reader: R,
+    frame: FrameDecoder,
+}
+
+impl<R: BufRead> Read for Frames<R> {
+    fn read(&mut self, into: &mut [u8]) -> io::Result<usize> {
+        let Self { reader, frame } = self;
+        while frame.can_collect() == 0 {
+            if !frame.is_finished() {
+                let some = BlockDecodingStrategy::UptoBytes(into.len());
+                frame.decode_blocks(&mut *reader, some).map_err(|error| invalid(error.to_string()))?;
+            } else if reader.fill_buf()?.is_empty() {
+                return Ok(0);
+            } else {
+                match frame.reset(&mut *reader) {
+                    Err(FrameDecoderError::ReadFrameHeaderError(ReadFrameHeaderError::SkipFrame {
+                        length,
+                        ..
+                    })) => {
+                        io::copy(&mut reader.by_ref().take(length.into()), &mut io::sink())?;
+                    }
+                    begun => begun.map_err(|error| invalid(error.to_string()))?,
+                }
+            }
+        }
+        frame.read(into)
+    }
 }
 
 /// The image's files, as far as they are unpacked.
@@ -183,7 +255,11 @@ impl Files {
             } else if let Some(gone) = name.strip_prefix(WHITEOUT) {
                 let gone =
                     Some(gone).filter(|gone| !["", ".", ".."].contains(gone)).map(|gone| folder.join(gone));
-                gone.filter(|gone| !added.contains(gone)).map_or(Ok(()), |gone| remove(&gone))?;
+                match gone {
+                    Some(gone) if !added.contains(&gone) => remove(&gone)?,
+                    Some(gone) if !gone.is_symlink() => remove_lower(&gone, &added)?,
+                    _ => {}
+                }
             } else {
                 self.make_folder(folder)?;
                 self.add(&mut entry, &path)?;
@@ -227,6 +303,10 @@ impl Files {
                 let time = SystemTime::UNIX_EPOCH.checked_add(Duration::from_secs(entry.header().mtime()?));
                 time.map_or(Ok(()), |time| file.set_modified(time))?;
             }
+            EntryType::Fifo => {
+                nix::unistd::mkfifo(path, nix::sys::stat::Mode::S_IRWXU)?;
+                fs::set_permissions(path, fs::Permissions::from_mode(mode | 0o600))?;
+            }
             EntryType::Symlink => symlink(target, path)?,
             EntryType::Link => fs::hard_link(self.place(&target)?.unwrap_or_default(), path)?,
             _ => return Ok(()),
@@ -257,7 +337,9 @@ impl Files {
             self.make_folder(&folder)?;
         }
         self.make_folder(&inside(&self.root, Path::new("tmp"))?)?;
-        for file in ["etc/hosts", "etc/hostname", "etc/resolv.conf"].map(|name| self.root.join(name)) {
+        for file in
+            ["etc/hosts", "etc/hostname", "etc/resolv.conf", ".dockerenv"].map(|name| self.root.join(name))
+        {
             remove(&file)?;
             File::create_new(&file)?;
             self.give(&file)?;

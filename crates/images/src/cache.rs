@@ -25,6 +25,9 @@ pub const PINS_VARIABLE: &str = "HARNESS_PINNED_IMAGES";
 /// How many images stay, besides those that are in use. Each change of a program makes a new one.
 const KEPT: usize = 8;
 
+/// Ends the name of each unpacked image. It changes when images are unpacked differently, so that older ones are not used.
+const LAYOUT: &str = "-2";
+
 struct Held {
     id: String,
     image: Arc<Image>,
@@ -58,6 +61,14 @@ pub fn obtain(source: &Source) -> Result<Arc<Image>, Error> {
     held.as_ref().map(|held| Arc::clone(&held.image)).map_err(Error::clone)
 }
 
+/// Whether [`obtain`] would ask a registry for it.
+pub fn needs_a_pull(source: &Source) -> bool {
+    let (Source::Name(name), key) = (source, hashed(source)) else { return false };
+    !HELD.lock().contains_key(&key)
+        && pinned(&key).is_none()
+        && Engine::find().is_ok_and(|engine| engine.id(name).is_none())
+}
+
 fn hold(source: &Source, key: &str) -> Result<Held, Error> {
     let cache = Cache::open()?;
     let id = match (pinned(key), source) {
@@ -70,6 +81,7 @@ fn hold(source: &Source, key: &str) -> Result<Held, Error> {
             hashed(&(file, hasher.finish()))
         }
     };
+    let id = format!("{}{LAYOUT}", id.trim_end_matches(LAYOUT));
     let lock = cache.hold(&id)?;
     if !cache.0.join(&id).exists() {
         cache.add(&id, source)?;
@@ -125,12 +137,15 @@ impl Cache {
         let (engine, record) = (Engine::find()?, self.0.join(format!("built-{key}")));
         let mut files = DefaultHasher::new();
         context::stamp(build, &mut files).map_err(at(&build.file()))?;
-        let stamp = || {
-            let bases: Vec<_> = context::bases(build).iter().map(|base| engine.id(base)).collect();
-            hashed(&(files.finish(), bases))
-        };
-        let last = fs::read_to_string(&record).unwrap_or_default();
-        if let Some((_, id)) = last.split_once(' ').filter(|(was, id)| *was == stamp() && self.has(id)) {
+        let bases = context::bases(build);
+        let stamp =
+            || hashed(&(files.finish(), bases.iter().map(|base| engine.id(base)).collect::<Vec<_>>()));
+        // A base that is not known may have changed.
+        let are_known = !bases.iter().any(|base| base.contains('$'));
+        let last = fs::read_to_string(&record).ok().filter(|_| are_known).unwrap_or_default();
+        if let Some((_, id)) =
+            last.split_once(' ').filter(|(was, id)| *was == stamp() && self.has(&format!("{id}{LAYOUT}")))
+        {
             return Ok(id.to_owned());
         }
         let id = engine.build(build, &format!("harness-{key}"))?;
@@ -156,7 +171,9 @@ impl Cache {
             let (saved, image) = (partial.join("image.tar"), partial.join("image"));
             match source {
                 Source::Path(file) => archive::unpack(file, &image)?,
-                _ => Engine::find()?.save(id, &saved).and_then(|()| archive::unpack(&saved, &image))?,
+                _ => Engine::find()?
+                    .save(id.trim_end_matches(LAYOUT), &saved)
+                    .and_then(|()| archive::unpack(&saved, &image))?,
             }
             fs::rename(&image, self.0.join(id)).map_err(at(&image))
         };

@@ -1,11 +1,14 @@
 //! What a build depends on, so that it is left out while none of that changes.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::hash::{Hash as _, Hasher};
 use std::io;
 use std::os::unix::fs::MetadataExt as _;
 use std::path::Path;
+use std::sync::LazyLock;
+
+use regex::{Captures, Regex};
 
 use crate::Build;
 use crate::tool::read_text;
@@ -57,28 +60,51 @@ fn ignored(text: &str) -> BTreeSet<String> {
     lines().filter(|line| !line.starts_with('#')).map(|line| line.trim_matches('/').to_owned()).collect()
 }
 
-/// The images that `build` builds on, as its Dockerfile spells them, perhaps with a variable.
+/// The images that `build` builds on. One keeps its `$` if a variable is spelled in a way that is not understood here.
 pub fn bases(build: &Build) -> Vec<String> {
-    bases_in(&read_text(&build.file()).unwrap_or_default())
+    bases_in(&read_text(&build.file()).unwrap_or_default(), &build.args)
 }
 
-/// The images after `FROM` and `--from=`, without the Dockerfile's own stages.
-fn bases_in(dockerfile: &str) -> Vec<String> {
-    let (mut bases, mut stages) = (Vec::new(), vec!["scratch".to_owned()]);
-    for line in dockerfile.trim_start_matches('\u{feff}').lines() {
+/// The images after `FROM` and `--from=`, without the Dockerfile's own stages. `given`: the values of its `ARG`s.
+fn bases_in(dockerfile: &str, given: &BTreeMap<String, String>) -> Vec<String> {
+    let (mut bases, mut stages, mut values) = (Vec::new(), vec!["scratch".to_owned()], given.clone());
+    for line in dockerfile.trim_start_matches('\u{feff}').replace("\r\n", "\n").replace("\\\n", "").lines() {
         let words: Vec<&str> = line.split_whitespace().collect();
         let Some((instruction, rest)) = words.split_first() else { continue };
         let plain: Vec<&str> = rest.iter().copied().filter(|word| !word.starts_with("--")).collect();
         let (base, stage) = match instruction.to_ascii_uppercase().as_str() {
             "FROM" => (plain.first().copied(), plain.get(2)),
             "COPY" => (rest.iter().find_map(|word| word.strip_prefix("--from=")), None),
+            "ARG" => {
+                for (name, default) in rest.iter().filter_map(|word| word.split_once('=')) {
+                    let default = expanded(default.trim_matches(['"', '\'']), &values);
+                    values.entry(name.to_owned()).or_insert(default);
+                }
+                continue;
+            }
             _ => continue,
         };
-        let is_image = |base: &&str| !stages.contains(&base.to_lowercase()) && base.parse::<u32>().is_err();
-        bases.extend(base.filter(is_image).map(str::to_owned).filter(|base| !bases.contains(base)));
+        let is_image = |base: &String| !stages.contains(&base.to_lowercase()) && base.parse::<u32>().is_err();
+        bases.extend(
+            base.map(|base| expanded(base, &values)).filter(|base| is_image(base) && !bases.contains(base)),
+        );
         stages.extend(stage.map(|stage| stage.to_lowercase()));
     }
     bases
+}
+
+/// `text` with the values of `$NAME`, `${NAME}` and `${NAME:-DEFAULT}`.
+fn expanded(text: &str, values: &BTreeMap<String, String>) -> String {
+    static VARIABLE: LazyLock<Regex> = LazyLock::new(|| {
+        // The pattern is constant and valid.
+        Regex::new(r"\$(\w+)|\$\{(\w+)(?::?-([^}]*))?\}").expect("a valid pattern")
+    });
+    let value = |found: &Captures<'_>| {
+        let own = found.get(1).or(found.get(2)).and_then(|name| values.get(name.as_str()));
+        let default = found.get(3).map_or("", |default| default.as_str());
+        own.filter(|own| !own.is_empty()).map_or(default, String::as_str).to_owned()
+    };
+    VARIABLE.replace_all(text, value).into_owned()
 }
 
 #[cfg(test)]
@@ -90,8 +116,10 @@ mod tests {
     #[test]
     fn stages_are_no_base_images() {
         let text = "FROM --platform=linux/amd64 golang:1.22 AS Build\r\nfrom scratch\nCOPY --from=build /a /a\n\
-                    COPY --from=0 /a /a\nCOPY --from=tools:1 /b /b\nFROM $BASE\nFROM golang:1.22";
-        assert_eq!(bases_in(text), ["golang:1.22", "tools:1", "$BASE"]);
+                    COPY --from=0 /a /a\nCOPY --from=tools:1 /b /b\nARG OS=debian BASE=x\nARG OWN=\"${OS}:${TAG:-12}\"\n\
+                    FROM $BASE\nFROM \\\n $OWN\nFROM ${OS:+odd}\nFROM golang:1.22";
+        let given = BTreeMap::from([("BASE".to_owned(), "given".to_owned())]);
+        assert_eq!(bases_in(text, &given), ["golang:1.22", "tools:1", "given", "debian:12", "${OS:+odd}"]);
     }
 
     #[test]

@@ -40,6 +40,7 @@ pub struct Config {
     pub cmd: Option<Vec<String>>,
     pub working_dir: Option<String>,
     pub healthcheck: Option<Healthcheck>,
+    pub stop_signal: Option<String>,
     env: Option<Vec<String>>,
     exposed_ports: Option<BTreeMap<String, serde_json::Value>>,
     volumes: Option<BTreeMap<String, serde_json::Value>>,
@@ -119,8 +120,15 @@ impl Image {
     }
 }
 
+/// Whether `file` is a script whose first line ends as on Windows, and so names no program.
+pub fn is_windows_script(file: &Path) -> bool {
+    read_text(file).is_ok_and(|text| {
+        text.starts_with("#!") && text.split('\n').next().is_some_and(|line| line.ends_with('\r'))
+    })
+}
+
 /// Follows `path` as a process would whose root is `root`, so that no link leads out. Its end need not exist.
-pub(crate) fn inside(root: &Path, path: &Path) -> io::Result<PathBuf> {
+pub fn inside(root: &Path, path: &Path) -> io::Result<PathBuf> {
     let parts = |path: &Path| path.components().rev().map(|part| part.as_os_str().to_owned()).collect();
     let (mut found, mut links) = (root.to_owned(), 0);
     let mut rest: Vec<OsString> = parts(path);

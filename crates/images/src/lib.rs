@@ -19,9 +19,9 @@ mod source;
 mod tool;
 mod users;
 
-pub use cache::{PINS_VARIABLE, obtain, pins};
+pub use cache::{PINS_VARIABLE, needs_a_pull, obtain, pins};
 pub use context::bases;
 pub use error::Error;
-pub use image::{Config, Healthcheck, Image};
+pub use image::{Config, Healthcheck, Image, inside, is_windows_script};
 pub use source::{Build, Source};
 pub use users::User;

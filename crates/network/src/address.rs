@@ -39,12 +39,28 @@ impl Default for Addressing {
     }
 }
 
+/// What carries TCP between machines.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum Streams {
+    /// Proxies at the declared ports, and the relay at all others.
+    #[default]
+    Proxied,
+    /// The relay at all ports, so that faults of datagrams hit its packets.
+    AsPackets,
+    /// Proxies alone, as the kernel's timers of TCP do not follow a simulated clock.
+    OnlyProxied,
+}
+
 /// The address at which `from` reaches `port` of `to`.
 pub(super) struct LinkAddress {
     pub from: usize,
     pub to: usize,
     pub port: u16,
     pub site: Site,
+    /// With machines: the address from which `to` gets the connections.
+    pub source: Option<Ipv4Addr>,
+    /// Whether it carries datagrams too.
+    pub has_udp: bool,
     /// Reserves the port (`Addressing::Ports` only) while connections are refused.
     pub reserved: Option<Socket>,
     /// Receives datagrams at the same address (`Addressing::Ports` only).
@@ -59,9 +75,10 @@ pub(super) fn addresses(
     endpoints: &[Endpoint],
     addressing: Addressing,
     machines: Option<&[Machine]>,
+    streams: Streams,
 ) -> Result<Vec<LinkAddress>, NetworkError> {
     if let Some(machines) = machines {
-        return Ok(at_machines(endpoints, machines));
+        return Ok(at_machines(endpoints, machines, streams));
     }
     // Not seeded by the run: two runs with the same seed may be in progress.
     let nanos = SystemTime::now().duration_since(UNIX_EPOCH).map_or(0, |since| since.as_nanos() as u64);
@@ -76,22 +93,50 @@ pub(super) fn addresses(
 }
 
 /// Each peer has its own address. A port that only one peer has, and not the node itself, is also served on the node's
-/// loopback, where programs written to run side by side look for it.
-fn at_machines(endpoints: &[Endpoint], machines: &[Machine]) -> Vec<LinkAddress> {
+/// loopback, where programs written to run side by side look for it. Containers have published ports instead.
+fn at_machines(endpoints: &[Endpoint], machines: &[Machine], streams: Streams) -> Vec<LinkAddress> {
     let mut addresses = Vec::new();
     for (from, machine) in machines.iter().enumerate() {
-        for (to, (peer, its)) in endpoints.iter().zip(machines).enumerate().filter(|(to, _)| *to != from) {
-            let mut add = |port, network: &Namespace, ip| {
-                let site = Site { network: network.clone(), address: SocketAddr::from((ip, port)) };
-                addresses.push(LinkAddress { from, to, port, site, reserved: None, datagrams: None });
+        for (to, (peer, its)) in endpoints.iter().zip(machines).enumerate() {
+            let mut add = |port, (network, address): (&Namespace, (Ipv4Addr, u16)), source, has_udp| {
+                let site = Site { network: network.clone(), address: address.into() };
+                addresses.push(LinkAddress {
+                    from,
+                    to,
+                    port,
+                    site,
+                    source,
+                    has_udp,
+                    reserved: None,
+                    datagrams: None,
+                });
             };
-            for port in &peer.ports {
-                add(*port, &machine.around, its.address);
+            let source = machine.attachment(its.address).map(|own| own.address).filter(|_| to != from);
+            let is_proxied = streams != Streams::AsPackets || endpoints[from].ports.is_empty();
+            // No rule of routing can name the highest port.
+            for port in peer.ports.iter().filter(|port| is_proxied && source.is_some() && **port < u16::MAX) {
+                // The proxies of datagrams know each machine by its first address.
+                add(*port, (&machine.around, (its.address, *port)), source, source == Some(machine.address));
             }
             let is_only_there =
                 |port: &&u16| endpoints.iter().filter(|other| other.ports.contains(port)).count() == 1;
-            for port in peer.ports.iter().filter(is_only_there) {
-                add(*port, &machine.inside, Ipv4Addr::LOCALHOST);
+            for port in
+                peer.ports.iter().filter(is_only_there).filter(|_| to != from && its.gateway().is_none())
+            {
+                add(
+                    *port,
+                    (&machine.inside, (Ipv4Addr::LOCALHOST, *port)),
+                    source.filter(|_| is_proxied),
+                    true,
+                );
+            }
+            for published in &its.wiring.published {
+                let own = machine.is_host().then_some((&machine.inside, Ipv4Addr::LOCALHOST));
+                let around =
+                    machine.gateway().into_iter().chain(published.address).map(|ip| (&machine.around, ip));
+                for (network, ip) in own.into_iter().chain(around) {
+                    add(published.target, (network, (ip, published.port)), its.gateway(), false);
+                }
             }
         }
     }
@@ -143,7 +188,17 @@ fn try_addresses(
                     Err(error) => return Err(refused(error)),
                 };
                 shift.get_or_insert(i32::from(address.port()) - i32::from(port));
-                addresses.push(LinkAddress { from, to, port, site: address.into(), reserved, datagrams });
+                let (site, source) = (address.into(), None);
+                addresses.push(LinkAddress {
+                    from,
+                    to,
+                    port,
+                    site,
+                    source,
+                    has_udp: true,
+                    reserved,
+                    datagrams,
+                });
             }
         }
     }

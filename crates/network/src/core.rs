@@ -170,7 +170,7 @@ impl Core {
             Entrance::Closed(reserved) if wanted => match self.open(link, reserved.take(), cut) {
                 Ok(open) => *entrance = open,
                 // On the node's own loopback a conflict with the node itself is allowed.
-                Err(_) if link.is_on_own_loopback() => {}
+                Err(_) if link.is_on_own_loopback => {}
                 Err(error) => {
                     *reserved = self.reserve(link);
                     let wildcard = link.port.state.lock().now.is_some_and(|now| now.wildcard);
@@ -198,7 +198,7 @@ impl Core {
     /// Like [`Self::reconcile`], for UDP. With `Addressing::Ports` the UDP proxy is always open: nothing conflicts
     /// with it, and systems other than Linux do not show who receives datagrams.
     fn reconcile_udp(self: &Arc<Self>, link: &Arc<Link>) {
-        if self.addressing == Addressing::Ports {
+        if self.addressing == Addressing::Ports || !link.has_udp {
             return;
         }
         // One thread at a time, so that none reopens what another has just closed.
@@ -214,7 +214,7 @@ impl Core {
                 let opened =
                     self.open_udp(link, &mut carried, || rebind::once_free(|| udp::bound(&link.site)));
                 if let Err(error) = opened
-                    && !link.is_on_own_loopback()
+                    && !link.is_on_own_loopback
                 {
                     let wildcard = link.port.datagrams.lock().now.is_some_and(|now| now.wildcard);
                     self.trouble(self.cannot_listen(link, &error, wildcard));
@@ -236,7 +236,7 @@ impl Core {
         link.udp_proxy.open(make)?;
         if !*carried {
             *carried = true;
-            let loopback = if link.is_on_own_loopback() { " on loopback" } else { "" };
+            let loopback = if link.is_on_own_loopback { " on loopback" } else { "" };
             forwarder::serve(self, &link.udp_proxy, &format!("port {}{loopback}", link.port.place));
         }
         Ok(())

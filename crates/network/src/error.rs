@@ -52,6 +52,8 @@ pub enum NetworkError {
     /// The runtime or its timer could not be created.
     #[error("network: cannot start the proxies: {0}")]
     Start(io::Error),
+    #[error("network: frames cannot be relayed here, which containers and TCP as packets need: {0}")]
+    NoRelay(io::Error),
     /// This system does not show other processes' sockets.
     #[error("network: connections past the links cannot be noticed here: {0}")]
     Unwatchable(String),
@@ -103,6 +105,17 @@ pub enum LinkProblem {
          bind 127.0.0.1"
     )]
     OnlyV6 { node: String, port: u16 },
+    /// A proxy would have reached the node there.
+    #[error(
+        "node {node} listens on port {port} only at its loopback address, which the packets of its peers do not reach: have it \
+         listen on 0.0.0.0"
+    )]
+    OnlyLoopback { node: String, port: u16 },
+    #[error(
+        "{from} connects to port {port} of {to}, and simulated time carries TCP only on declared ports: add it to `ports` in \
+         [cluster]"
+    )]
+    Undeclared { from: String, to: String, port: u16 },
     /// A link could not connect to its node, for a reason other than a refusal.
     #[error("link {from} → {to} cannot connect to {to}: {error}")]
     CannotDial {

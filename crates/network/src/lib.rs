@@ -20,7 +20,8 @@
 //! - a delay counts from the receipt of each, and jitter can reorder them; a rate has a queue that overflows;
 //! - they can also be lost, duplicated, held back and corrupted ([`DatagramFaults`]), as drawn from the seed.
 //!
-//! Nodes without sockets send theirs through the [`router`]. A node can have a private network, as on a [`machine`] of its own.
+//! Nodes without sockets send theirs through the [`router`]. A node can have a private network, as on a [`machine`] of its own;
+//! a relay then carries all that the proxies do not, frame by frame.
 //!
 //! This crate is internal to the harness: its items may change in any version.
 
@@ -37,6 +38,9 @@ mod link;
 pub mod machine;
 mod port;
 mod rebind;
+#[cfg(target_os = "linux")]
+mod relay;
+mod resolver;
 pub mod router;
 pub mod socket_table;
 mod sockets;
@@ -56,13 +60,14 @@ use std::time::Instant;
 use parking_lot::Mutex;
 use tokio::runtime::{Builder, Runtime};
 
-pub use self::address::{Addressing, Endpoint};
+pub use self::address::{Addressing, Endpoint, Streams};
 pub use self::bypass::{AddressMap, Bypass, BypassReport};
 pub use self::error::{LinkProblem, NetworkError};
 pub use self::link::counters::LinkCounters;
 pub use self::link::policy::{DatagramFaults, Impairment, LinkPolicy};
 pub use self::link::tap::Piece;
 pub use self::link::transfers::Transfer;
+pub use self::resolver::RESOLVER;
 
 use self::clock::Clock;
 use self::link::{DirectedLink, NodePair};
@@ -83,6 +88,10 @@ pub struct Options {
     pub machines: Option<Vec<Machine>>,
     /// How links are distinguished when nodes share a host.
     pub addressing: Addressing,
+    /// How TCP is carried between machines.
+    pub streams: Streams,
+    /// Names that containers would know under an engine, but that no machine has.
+    pub absent: Vec<String>,
     /// Number of proxy threads; at least 1.
     pub workers: usize,
     /// Maximum bytes a cut holds, per direction of a connection, before the sender has to wait.
@@ -97,6 +106,8 @@ impl Default for Options {
             seed: 0,
             machines: None,
             addressing: Addressing::default(),
+            streams: Streams::default(),
+            absent: Vec::new(),
             workers: 2,
             hold_limit: 1024 * 1024,
             routed: None,
@@ -110,6 +121,9 @@ impl Default for Options {
 pub struct Network {
     core: Arc<Core>,
     router: Option<Arc<Router>>,
+    /// `None`: there is no need for one.
+    #[cfg(target_os = "linux")]
+    relay: Option<std::io::Result<relay::Relay>>,
     runtime: Option<Runtime>,
     /// Dropped to stop the watch thread.
     watch: Option<(Sender<()>, JoinHandle<()>)>,
@@ -123,7 +137,7 @@ impl Network {
     pub fn start(endpoints: &[Endpoint], options: &Options) -> Result<Self, NetworkError> {
         let machines = options.machines.as_deref();
         address::validate(endpoints, machines.is_none())?;
-        let places = address::addresses(endpoints, options.addressing, machines)?;
+        let places = address::addresses(endpoints, options.addressing, machines, options.streams)?;
         let machine = |place: usize| machines.and_then(|machines| machines.get(place));
         let mut builder = Builder::new_multi_thread();
         builder.worker_threads(options.workers.max(1)).thread_name("links").enable_io();
@@ -166,7 +180,9 @@ impl Network {
                     from,
                     to,
                     port: Arc::clone(port),
-                    upstreams: Upstream::all(machine(to), machine(from).map(|its| its.address), port.number),
+                    is_on_own_loopback: machines.is_some() && place.site.address.ip().is_loopback(),
+                    has_udp: place.has_udp,
+                    upstreams: Upstream::all(machine(to), place.source, port.number),
                     out: Arc::clone(&directed(from, to).0),
                     back: Arc::clone(&directed(to, from).0),
                     pair: Arc::clone(&directed(from, to).1),
@@ -198,6 +214,7 @@ impl Network {
             seed: options.seed,
             handle: runtime.handle().clone(),
             link_problems: Mutex::new(BTreeSet::new()),
+            way_out: Mutex::default(),
             poll_fast_until: Mutex::new(Instant::now()),
             closed: AtomicBool::new(false),
         });
@@ -206,6 +223,21 @@ impl Network {
                 core.open_udp(link, &mut link.carried.lock(), || Ok(socket)).map_err(NetworkError::Start)?;
             }
         }
+        let all = machines.unwrap_or_default();
+        let containers = Vec::from_iter((0..all.len()).filter(|node| all[*node].gateway().is_some()));
+        for node in &containers {
+            resolver::serve(&core, *node, all, options.absent.clone()).map_err(NetworkError::Start)?;
+        }
+        #[cfg(target_os = "linux")]
+        let relay = (all.len() > 1 && options.routed.is_none() || !containers.is_empty())
+            .then(|| relay::Relay::start(&core, all, options.streams));
+        #[cfg(target_os = "linux")]
+        let relay = match relay {
+            Some(Err(error)) if options.streams == Streams::AsPackets || !containers.is_empty() => {
+                return Err(NetworkError::NoRelay(error));
+            }
+            other => other,
+        };
         core.expect_listener();
         for node in 0..core.nodes.len() {
             core.check_ports(node);
@@ -218,7 +250,27 @@ impl Network {
             .spawn(move || watching.watch(&stopped))
             .map_err(NetworkError::Start)?;
         let router = options.routed.map(|latency| Router::start(&core, latency));
-        Ok(Self { core, router, runtime: Some(runtime), watch: Some((stop, watch)) })
+        Ok(Self {
+            core,
+            router,
+            #[cfg(target_os = "linux")]
+            relay,
+            runtime: Some(runtime),
+            watch: Some((stop, watch)),
+        })
+    }
+
+    /// Why the machines reach only the declared ports of each other, if so.
+    pub fn without_relay(&self) -> Option<&std::io::Error> {
+        #[cfg(target_os = "linux")]
+        return self.relay.as_ref()?.as_ref().err();
+        #[cfg(not(target_os = "linux"))]
+        None
+    }
+
+    /// The first container that tried to leave its networks, and the address or name that it wanted. An engine would have let it.
+    pub fn way_out(&self) -> Option<(String, String)> {
+        self.core.way_out.lock().clone()
     }
 
     /// What carries the messages of nodes that have no ports.
@@ -236,12 +288,18 @@ impl Network {
     /// Errors: no such link or port.
     pub fn address(&self, from: &str, to: &str, port: u16) -> Result<SocketAddr, NetworkError> {
         let (from, to) = self.ends(from, to)?;
+        let node = &self.core.nodes[to];
+        let ports: Vec<u16> = node.ports.iter().map(|port| port.number).collect();
         let mut links = self.core.links.iter().filter(|link| (link.from, link.to) == (from, to));
-        links.find(|link| link.port.number == port).map(|link| link.site.address).ok_or_else(|| {
-            let node = &self.core.nodes[to];
-            let ports = node.ports.iter().map(|port| port.number).collect();
-            NetworkError::NoPort { node: node.id.clone(), port, ports }
-        })
+        let address = match self.core.nodes[from].machine.as_ref().zip(node.machine.as_ref()) {
+            Some((own, its)) => {
+                let mut addresses = its.attachments().iter().map(|its| its.address);
+                let shared = addresses.find(|address| own.attachment(*address).is_some());
+                ports.contains(&port).then(|| (shared.unwrap_or(its.address), port).into())
+            }
+            None => links.find(|link| link.port.number == port).map(|link| link.site.address),
+        };
+        address.ok_or_else(|| NetworkError::NoPort { node: node.id.clone(), port, ports })
     }
 
     /// Replaces the policy for data from `from` to `to`. On return, nothing is forwarded under the old policy any more.
@@ -258,6 +316,8 @@ impl Network {
         }
         pair.policy_changed();
         self.router.iter().for_each(|router| router.policy_changed(from, to));
+        #[cfg(target_os = "linux")]
+        self.relay.iter().flatten().for_each(|relay| relay.policy_changed(from, to));
         if before.cut != policy.cut {
             for link in self.core.links_between(from, to) {
                 self.core.reconcile(link);
@@ -368,13 +428,23 @@ impl Network {
     pub fn listeners(&self, node: &str) -> Option<[Vec<SocketAddr>; 2]> {
         let node = self.node(node).ok()?;
         let mut found = self.core.nodes[node].sockets[0].lock().all()?;
+        found[1].retain(|address| address.ip() != RESOLVER);
         // On its own loopback, the node finds links to others.
-        for link in self.core.links.iter().filter(|link| link.from == node && link.is_on_own_loopback()) {
+        for link in self.core.links.iter().filter(|link| link.from == node && link.is_on_own_loopback) {
             for (addresses, is_open) in found.iter_mut().zip(link.listens()) {
                 addresses.retain(|address| !is_open || *address != link.site.address);
             }
         }
         Some(found)
+    }
+
+    /// The ports at which `node` accepts connections from other machines, in order. Empty if it shares its network.
+    pub fn open_ports(&self, node: &str) -> Vec<u16> {
+        let [listeners, _] = self.listeners(node).unwrap_or_default();
+        let is_container = self.machine(node).is_some_and(|machine| machine.gateway().is_some());
+        let reached =
+            listeners.iter().filter(|address| !(is_container && address.ip().to_canonical().is_loopback()));
+        histories::sorted(reached.map(SocketAddr::port))
     }
 
     /// Reports that `node` has answered a client, which may now refer others to it: its ports are checked immediately.

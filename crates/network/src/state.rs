@@ -45,6 +45,8 @@ pub(super) struct Core {
     pub seed: u64,
     pub handle: Handle,
     pub link_problems: Mutex<BTreeSet<LinkProblem>>,
+    /// The first container that tried to leave its networks, and the address or name that it wanted.
+    pub way_out: Mutex<Option<(String, String)>>,
     pub poll_fast_until: Mutex<Instant>,
     /// Set on shutdown: no entrance opens any more.
     pub closed: AtomicBool,
@@ -67,6 +69,9 @@ pub(super) struct Link {
     pub to: usize,
     pub port: Arc<Port>,
     pub site: Site,
+    /// Whether `site` is on the loopback of a machine.
+    pub is_on_own_loopback: bool,
+    pub has_udp: bool,
     /// Addresses at which the node can be reached.
     pub upstreams: Vec<Upstream>,
     /// Directed links for what the opener sends, and for what it receives.
@@ -112,25 +117,26 @@ pub(super) struct Upstream {
 }
 
 impl Upstream {
-    /// All routes to `port` of a node. `from`: the opener's own address.
+    /// All routes to `port` of a node. `from`: the opener's own address; without one, the node gets the connection from itself.
     pub fn all(machine: Option<&Machine>, from: Option<Ipv4Addr>, port: u16) -> Vec<Self> {
         let network = machine.map(|machine| machine.inside.clone()).unwrap_or_default();
         let local = [Ipv4Addr::LOCALHOST.into(), Ipv6Addr::LOCALHOST.into()].map(|ip| Self {
             site: Site { network: network.clone(), address: SocketAddr::new(ip, port) },
             from: None,
         });
-        let around = machine.map(|machine| Self {
-            site: Site { network: machine.around.clone(), address: (machine.address, port).into() },
-            from,
+        let own = machine.map(|machine| {
+            let network = if from.is_some() { &machine.around } else { &machine.inside };
+            Self { site: Site { network: network.clone(), address: (machine.address, port).into() }, from }
         });
-        around.into_iter().chain(local).collect()
+        let is_container = machine.is_some_and(|machine| machine.gateway().is_some());
+        own.into_iter().chain(local.into_iter().filter(|_| !is_container)).collect()
     }
 
     /// Whether the node listens at this address, judging by how it last did.
     fn is_listening(&self, last: Option<Listening>) -> bool {
-        last.is_none_or(|last| match (self.from, self.site.address.is_ipv6()) {
-            (Some(_), _) => last.wildcard || last.only_own,
-            (None, v6) => last.only_v6 == v6 && !last.only_own,
+        last.is_none_or(|last| match (self.site.address.ip().is_loopback(), self.site.address.is_ipv6()) {
+            (false, _) => last.wildcard || last.only_own,
+            (true, v6) => last.only_v6 == v6 && !last.only_own,
         })
     }
 }
@@ -187,6 +193,11 @@ impl Core {
         self.link_problems.lock().insert(trouble);
     }
 
+    /// Notes that the container `node` wanted to reach `what`, which it would have under an engine.
+    pub fn note_way_out(&self, node: usize, what: &dyn std::fmt::Display) {
+        self.way_out.lock().get_or_insert_with(|| (self.id(node), what.to_string()));
+    }
+
     pub(super) fn id(&self, node: usize) -> String {
         self.nodes[node].id.clone()
     }
@@ -227,11 +238,6 @@ impl Link {
     /// Whether it accepts connections, and whether it receives datagrams.
     pub fn listens(&self) -> [bool; 2] {
         [matches!(*self.entrance.lock(), Entrance::Open { .. }), self.udp_proxy.is_open()]
-    }
-
-    /// Whether the opener reaches this link on its own loopback (nodes with machines only).
-    pub fn is_on_own_loopback(&self) -> bool {
-        self.site.address.ip() == Ipv4Addr::LOCALHOST && self.upstreams.iter().any(|way| way.from.is_some())
     }
 
     /// Addresses of the node, the most likely first.

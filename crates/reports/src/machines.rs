@@ -108,6 +108,10 @@ pub fn describe(MachineEvidence { node, seen, .. }: &MachineEvidence) -> Option<
                 some.map(|(number, one, several)| counted_as(number, one, several)).collect();
             (!some.is_empty()).then(|| format!("{} at {node}", some.join(", ")))?
         }
+        Seen::Unreached { place } => {
+            format!("{node} kept what was in {}", one_line(&clean(place), OUTPUT_WIDTH))
+        }
+        Seen::Retransmitted { segments } => format!("{node} retransmitted {}", counted(*segments, "segment")),
         Seen::Clock { processes } => {
             format!("{} of {node} had that clock", counted_as(*processes, "process", "processes"))
         }

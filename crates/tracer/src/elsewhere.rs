@@ -27,7 +27,7 @@ pub fn enter(_entrance: RawFd, _what: Traced) -> io::Result<()> {
 pub struct Tracer(Infallible);
 
 impl Tracer {
-    pub fn start(_name: &str, _what: Traced, _untouched: Vec<PathBuf>) -> io::Result<Self> {
+    pub fn start(_name: &str, _what: Traced, _untouched: impl Into<crate::Untouched>) -> io::Result<Self> {
         Err(refusal())
     }
 

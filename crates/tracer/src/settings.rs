@@ -1,8 +1,32 @@
 //! What a tracer is asked to do.
 
+use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
+
+/// The places, as a node sees them, that faults leave out, such as those which it shares with others.
+#[derive(Clone, Debug, Default)]
+pub struct Untouched {
+    pub folders: Vec<PathBuf>,
+    /// Its own folders, which may be mounted within those.
+    pub except: Vec<PathBuf>,
+}
+
+impl Untouched {
+    pub fn has(&self, path: &Path) -> bool {
+        let depth = |folders: &[PathBuf]| {
+            folders.iter().filter(|it| path.starts_with(it)).map(|it| it.iter().count()).max()
+        };
+        depth(&self.folders).is_some_and(|own| depth(&self.except) < Some(own))
+    }
+}
+
+impl From<Vec<PathBuf>> for Untouched {
+    fn from(folders: Vec<PathBuf>) -> Self {
+        Self { folders, except: Vec::new() }
+    }
+}
 
 /// What is traced of a node. Each part slows down the system calls that it needs to see.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]

@@ -3,7 +3,7 @@
 use crate::fault::when::When;
 use crate::fault::{Demand, ScheduledFault, kinds};
 use crate::{ClusterSpec, PlainWorkload, Workload};
-use checks::offer::{EXTERNAL, FAILOVER, HOST_NETWORK, HOSTS, IMAGES, MEMBERS, SHARDS};
+use checks::offer::{EXTERNAL, FAILOVER, HOST_NETWORK, HOSTS, IMAGES, MEMBERS, PACKETS, SHARDS};
 use checks::{Capability, Offer};
 use histories::history::Maintenance;
 
@@ -34,7 +34,8 @@ impl Workload {
             .with(&FAILOVER, self.client.program.as_ref().is_some_and(|program| program.failover))
             .with(&MEMBERS, changes || self.roster.first_members().len() < self.roster.len())
             .with(&SHARDS, self.groups.iter().any(|group| group.is_shard))
-            .with(&IMAGES, self.containers().next().is_some())
+            .with(&IMAGES, self.containers().next().is_some() || !self.jobs.is_empty())
+            .with(&PACKETS, self.cluster.has_packets)
             .with(&HOST_NETWORK, self.cluster.host_network)
     }
 

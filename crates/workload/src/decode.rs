@@ -52,12 +52,17 @@ pub(super) const KEYS: &[Key] = &[
         "further nodes, with their own command; each table has `name`, and any key of `[cluster]` that concerns a node",
         sections::group::schema,
     ),
+    key(
+        "job",
+        "containers that run beside the nodes, may end, and get no faults; each table has `name`, and the keys of an image",
+        sections::job::schema,
+    ),
     key("members", "spare nodes, and the commands for `join` and `leave`", || {
         table_schema(sections::maintenance::MEMBERS, &[])
     }),
     key(
         "versions",
-        "a table for each version that `upgrade` can go to, with the variables of `[vars]` that differ",
+        "a table for each version that `upgrade` can go to, with the variables of `[vars]` that differ, or another `image` or `build`",
         sections::maintenance::versions_schema,
     ),
     key(
@@ -66,7 +71,7 @@ pub(super) const KEYS: &[Key] = &[
         sections::maintenance::commands_schema,
     ),
     key("needs", "what must be installed; the run ends with exit code 4 if it is not", || {
-        table_schema(sections::needs::KEYS, &["check", "install"])
+        table_schema(sections::needs::KEYS, &["install"])
     }),
     key(
         "setup",
@@ -200,7 +205,9 @@ pub(super) fn decode_changed(
             "an entry script changes to the user {user}, so its nodes start as that one (`user` changes that)"
         )
     };
-    workload.assumed = assumed.into_iter().chain(guessed.into_iter().map(of_user)).collect();
+    let doubts =
+        workload.cluster.doubts.iter().map(|doubt| format!("a violation would be unknown, because {doubt}"));
+    workload.assumed = assumed.into_iter().chain(guessed.into_iter().map(of_user)).chain(doubts).collect();
     Ok(workload)
 }
 
@@ -236,7 +243,7 @@ fn decode_all(root: &Table, path: &Path, overrides: &Overrides, sink: &Sink<'_>)
 
     let cluster_section = section(&top, "cluster", cluster::KEYS, "nodes and command");
     let read = |section| sections::nodes::nodes((&top, root), section, vars.as_ref(), (path, workload_dir));
-    let Nodes { cluster, groups, roster, versions, needs, setup } =
+    let Nodes { cluster, groups, jobs, roster, versions, needs, setup } =
         cluster_section.as_ref().map(read).unwrap_or_default();
     let nodes = roster.as_ref().map(|roster| roster.replicas().to_vec());
     let client_section = section(&top, "client", client::KEYS, "protocol = \"lab2\"");
@@ -399,6 +406,7 @@ fn decode_all(root: &Table, path: &Path, overrides: &Overrides, sink: &Sink<'_>)
         vars: vars?,
         cluster: cluster?,
         groups,
+        jobs,
         roster: roster?,
         versions,
         needs,

@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 
 use minijinja::Value;
 
-use super::{ClusterSpec, Group, Workload};
+use super::{ClusterSpec, Container, Group, Job, Named, Workload};
 use crate::fault::roster::Roster;
 
 /// The first port of the first node, where nodes have networks of their own and the workload names none.
@@ -54,6 +54,7 @@ pub struct Situation {
 pub struct Layout<'a> {
     pub cluster: &'a ClusterSpec,
     pub groups: &'a [Group],
+    pub jobs: &'a [Job],
     pub roster: &'a Roster,
     pub vars: &'a BTreeMap<String, String>,
     pub versions: &'a BTreeMap<String, BTreeMap<String, String>>,
@@ -64,8 +65,8 @@ pub struct Layout<'a> {
 impl Workload {
     /// What the templates of its nodes depend on.
     pub fn layout(&self) -> Layout<'_> {
-        let Workload { cluster, groups, roster, vars, versions, file, .. } = self;
-        Layout { cluster, groups, roster, vars, versions, file }
+        let Workload { cluster, groups, jobs, roster, vars, versions, file, .. } = self;
+        Layout { cluster, groups, jobs, roster, vars, versions, file }
     }
 }
 
@@ -86,9 +87,12 @@ impl<'a> Layout<'a> {
         self.spec_of(place).0.names.first().unwrap_or(&self.roster[place])
     }
 
-    /// The nodes that are ready before the one in `place` is first started.
-    pub fn earlier(&self, place: usize) -> Vec<&'a String> {
-        let (roster, after) = (self.roster, &self.spec_of(place).0.after);
+    /// The nodes and jobs that are ready before the node or the job `id` is first started.
+    pub fn earlier(&self, id: &str) -> Vec<&'a String> {
+        let (roster, of_job) =
+            (self.roster, self.jobs.iter().find(|job| job.name == id).map(|job| &job.spec));
+        let spec = roster.iter().position(|own| own == id).map(|place| self.spec_of(place).0).or(of_job);
+        let after = spec.map_or(&[][..], |spec| &spec.after);
         after.iter().flat_map(|name| roster.group(name).unwrap_or(std::slice::from_ref(name))).collect()
     }
 
@@ -97,6 +101,22 @@ impl<'a> Layout<'a> {
         let mut all = self.specs().flat_map(|spec| (0..spec.nodes.len()).map(move |index| (spec, index)));
         let (spec, index) = all.nth(place).unwrap_or((self.cluster, place));
         (spec.each.get(index).unwrap_or(spec), index)
+    }
+
+    /// The volumes with names that other nodes than the one in `place` mount.
+    pub fn volumes_of_others(&self, place: usize) -> impl Iterator<Item = &'a Named> + use<'a> {
+        let others = self.of_nodes().enumerate().filter(move |(at, _)| *at != place);
+        others.flat_map(|(_, spec)| &spec.container).flat_map(Container::named).map(|(_, named)| named)
+    }
+
+    /// Whether a node can write to a volume in which another can read it.
+    pub fn shares_volumes(&self) -> bool {
+        self.of_nodes().enumerate().any(|(place, spec)| {
+            let mut written =
+                spec.container.iter().flat_map(Container::named).filter(|(volume, _)| !volume.is_read_only);
+            written
+                .any(|(_, own)| self.volumes_of_others(place).any(|other| own.has(other) || other.has(own)))
+        })
     }
 
     /// The first port of the node in `place`, if it has a network of its own.

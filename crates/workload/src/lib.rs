@@ -23,6 +23,7 @@ use config::units::show_duration;
 use histories::history::checker::Checker;
 use histories::history::routed::Goals;
 use histories::history::{Durability, Harm, Maintenance, Tie};
+use network::machine::Wiring;
 use network::router::{Latency, Moment};
 
 mod backend;
@@ -47,10 +48,12 @@ pub mod title;
 mod vars;
 
 pub use command::{CommandError, OWN_FILE, Unresolved, find_command, resolve};
-pub use container::{Container, Content, Volume};
+pub use container::{Container, Content, Hook, Initial, Named, Volume};
 pub use layout::{Layout, NodeFacts, PeerFacts, Situation, authority};
 pub use plain::PlainWorkload;
-pub use render::{RenderError, RenderedNode, render_command, render_node, render_node_in, render_setup};
+pub use render::{
+    RenderError, RenderedNode, render_command, render_job, render_node, render_node_in, render_setup,
+};
 pub use sections::client::ELECTION_PROBE;
 pub use sections::unmet::{OF_KEYS, OF_NODES};
 pub use template::TemplateError;
@@ -217,6 +220,8 @@ pub struct Workload {
     pub cluster: ClusterSpec,
     /// `[[group]]`: first those with clients.
     pub groups: Vec<Group>,
+    /// `[[job]]`
+    pub jobs: Vec<Job>,
     /// All nodes, and what else faults can name.
     pub roster: Roster,
     /// `[versions]`: the variables of each, rendered.
@@ -265,11 +270,44 @@ pub struct Group {
     pub is_shard: bool,
 }
 
+/// `[[job]]`
+#[derive(Clone, Debug)]
+pub struct Job {
+    pub name: String,
+    /// The keys that it has in common with a node.
+    pub spec: ClusterSpec,
+    /// `ends`: it is ready only when it has ended with exit code 0.
+    pub ends: bool,
+}
+
+impl Job {
+    pub fn hostname(&self) -> &str {
+        self.spec.names.first().unwrap_or(&self.name)
+    }
+}
+
+/// `restart`: when a process that has ended by itself is started again.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Restart {
+    No,
+    OnFailure,
+    Always,
+}
+
+impl Restart {
+    /// `code`: its exit code, unless a signal has ended it.
+    pub fn applies(self, code: Option<i32>) -> bool {
+        self == Self::Always || self == Self::OnFailure && code != Some(0)
+    }
+}
+
 /// `[needs]`
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Needs {
-    /// A line for the shell that fails if something is not installed, rendered.
-    pub check: String,
+    /// A line for the shell that fails if something is not installed where the nodes run, rendered.
+    pub check: Option<String>,
+    /// The same for this machine.
+    pub client: Option<String>,
     /// The command that installs it, for the user.
     pub install: String,
 }
@@ -377,6 +415,24 @@ pub struct ClusterSpec {
     pub shared: Vec<PathBuf>,
     /// `image` or `build`, and the keys that go with them.
     pub container: Option<Container>,
+    /// By the name of each version that has an image of its own: that, and `command` with it.
+    pub upgraded: BTreeMap<String, (Container, String)>,
+    /// `networks` and `publish`
+    pub wiring: Wiring,
+    /// `find-port`
+    pub asked_ports: Option<Vec<u16>>,
+    /// `tcp = "packets"`
+    pub has_packets: bool,
+    /// `restart`
+    pub restart: Restart,
+    /// `stop-within`
+    pub stop_within: Duration,
+    /// `commands-outside`: templates of variables.
+    pub outside: Option<BTreeMap<String, String>>,
+    /// `absent`
+    pub absent: Vec<String>,
+    /// `doubts`
+    pub doubts: Vec<String>,
     /// `names`: a node's host name, and further names by which others find it.
     pub names: Vec<String>,
     /// If it has `only`: the same for each of its nodes, with what that node has of its own.
@@ -387,6 +443,14 @@ impl ClusterSpec {
     /// The flag that gives nodes and setup steps longer than `ready_within`: `--set cluster.ready-within=60s`.
     pub fn longer_ready_within(&self) -> String {
         format!("--set cluster.ready-within={}s", 2 * self.ready_within.as_secs().max(30))
+    }
+
+    /// Its image and its `command` as the version of this name.
+    pub fn as_version(&self, version: &str) -> (Option<&Container>, &str) {
+        match self.upgraded.get(version) {
+            Some((container, command)) => (Some(container), command),
+            None => (self.container.as_ref(), &self.command),
+        }
     }
 
     /// The further ports of a node whose first one is `first`, with their names.

@@ -10,7 +10,7 @@ use minijinja::Value;
 use super::command::{CommandError, OWN_FILE, absolute_words, absolute_words_if, check_script, find_command};
 use super::layout::{Layout, NodeFacts, Situation};
 use super::template::{self, TemplateError};
-use super::{Action, ClusterSpec, NodeFile, SetupStep, Workload};
+use super::{Action, ClusterSpec, Job, NodeFile, SetupStep, Workload};
 use checks::Capability;
 
 /// The rendered templates of a node.
@@ -22,6 +22,10 @@ pub struct RenderedNode {
     pub env: BTreeMap<String, String>,
     /// The contents of files in its directory, by relative path.
     pub files: BTreeMap<String, String>,
+    /// The files of its image.
+    pub image: Option<PathBuf>,
+    /// The variables of the commands that run beside its image, if they do.
+    pub outside: Option<BTreeMap<String, String>>,
 }
 
 /// A template that cannot be rendered.
@@ -220,29 +224,64 @@ pub(super) fn render_with(
     facts: &NodeFacts,
     now: &Situation,
 ) -> Result<RenderedNode, RenderError> {
-    let cluster = layout.spec_of(place).0;
+    let (spec, values) = (layout.spec_of(place).0, values(layout, place, facts, now));
+    render_spec(
+        (spec, &now.version),
+        (layout.hostname(place), &facts.dir),
+        layout.cluster.outside.as_ref(),
+        values,
+    )
+}
+
+/// The command and the variables of a job, and the words of its `ready`. Its templates know only `[vars]`.
+///
+/// # Errors
+/// A template cannot be rendered.
+pub fn render_job(
+    job: &Job,
+    vars: &BTreeMap<String, String>,
+) -> Result<(RenderedNode, Option<Vec<String>>), RenderError> {
+    let ready = job.spec.ready.as_ref().map(|ready| words(&render_with_vars(ready, vars)?)).transpose();
+    let ready = ready.map_err(|error| RenderError { key: "cluster.ready".to_owned(), error })?;
+    let values = vars.iter().map(|(name, value)| (name.clone(), Value::from(value.clone()))).collect();
+    Ok((render_spec((&job.spec, ""), (job.hostname(), Path::new("/")), None, values)?, ready))
+}
+
+/// Renders the templates of `cluster` as it is with a version. `outside`: as in [`ClusterSpec`].
+fn render_spec(
+    (cluster, version): (&ClusterSpec, &str),
+    (hostname, dir): (&str, &Path),
+    outside: Option<&BTreeMap<String, String>>,
+    mut values: BTreeMap<String, Value>,
+) -> Result<RenderedNode, RenderError> {
     let fail = |key: &str, error| RenderError { key: key.to_owned(), error };
-    let mut values = values(layout, place, facts, now);
-    let text = template::render(&cluster.command, &values).map_err(|error| fail("cluster.command", error))?;
-    let entrypoint = cluster.container.iter().map(|container| shell_words::join(&container.entrypoint) + " ");
+    let (container, command) = cluster.as_version(version);
+    let text = template::render(command, &values).map_err(|error| fail("cluster.command", error))?;
+    let entrypoint = container.iter().map(|container| shell_words::join(&container.entrypoint) + " ");
     let text: String = entrypoint.chain([text]).collect();
     let argv = if cluster.offer().has(Capability::Processes) { words(&text) } else { Ok(Vec::new()) };
     let argv = argv.map_err(|error| fail("cluster.command", error))?;
     // Quoted only in the command, which is split into words.
-    values.insert("dir".to_owned(), Value::from(facts.dir.display().to_string()));
+    values.insert("dir".to_owned(), Value::from(dir.display().to_string()));
     values.insert("harness".to_owned(), Value::from(harness_path()));
     let mut total = 0;
     let mut render = |template: &str| template::count(template::render(template, &values)?, &mut total);
-    let mut env =
-        cluster.container.as_ref().map(|it| it.environment(layout.hostname(place))).unwrap_or_default();
-    for (name, template) in &cluster.env {
-        let key = format!("cluster.env.{name}");
-        let value = render(template).map_err(|error| fail(&key, error))?;
-        if value.contains('\0') {
-            return Err(fail(&key, TemplateError::whole("holds a NUL character", "expected text")));
-        }
-        env.insert(name.clone(), value);
-    }
+    let mut variables = |table: &str, templates: &BTreeMap<String, String>| {
+        let variable = |(name, template): (&String, &String)| {
+            let key = format!("cluster.{table}.{name}");
+            match render(template).map_err(|error| fail(&key, error))? {
+                value if value.contains('\0') => {
+                    Err(fail(&key, TemplateError::whole("holds a NUL character", "expected text")))
+                }
+                value => Ok((name.clone(), value)),
+            }
+        };
+        templates.iter().map(variable).collect::<Result<BTreeMap<_, _>, _>>()
+    };
+    let mut env = container.map(|it| it.environment(hostname)).unwrap_or_default();
+    env.extend(variables("env", &cluster.env)?);
+    let outside =
+        outside.filter(|_| container.is_some()).map(|env| variables("commands-outside", env)).transpose()?;
     let mut files = BTreeMap::new();
     for NodeFile { name, template } in &cluster.files {
         let key = format!("cluster.files.{name}");
@@ -253,7 +292,7 @@ pub(super) fn render_with(
         }
         files.insert(name.clone(), text);
     }
-    Ok(RenderedNode { argv, env, files })
+    Ok(RenderedNode { argv, env, files, image: container.map(|it| it.image.root.clone()), outside })
 }
 
 /// Whether the node in `place` has the program of a command that runs beside it.
@@ -271,10 +310,10 @@ pub(super) fn check_program(layout: &Layout<'_>, place: usize, word: &str) -> Re
 pub(super) fn check_command(
     layout: &Layout<'_>,
     (place, facts): (usize, &NodeFacts),
-    node: &RenderedNode,
+    (node, now): (&RenderedNode, &Situation),
 ) -> Result<(), CommandError> {
     let cluster = layout.spec_of(place).0;
-    if let Some(container) = &cluster.container {
+    if let Some(container) = cluster.as_version(&now.version).0 {
         return container.find(&node.argv[0], node.env.get("PATH"), &facts.dir);
     }
     let bases = bases(cluster, layout.file);

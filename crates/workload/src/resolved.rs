@@ -36,6 +36,17 @@ pub(super) fn resolved(workload: &Workload, root: &Table, workload_dir: &Path) -
         );
     }
 
+    let of_jobs = document.get_mut("job").and_then(Value::as_array_mut).into_iter().flatten();
+    of_jobs.filter_map(Value::as_table_mut).for_each(|table| image::anchor(table, workload_dir));
+    for (name, version) in document.get_mut("versions").and_then(Value::as_table_mut).into_iter().flatten() {
+        let has_image = workload.layout().of_nodes().any(|spec| spec.upgraded.contains_key(name));
+        version
+            .as_table_mut()
+            .filter(|_| has_image)
+            .into_iter()
+            .for_each(|table| image::anchor(table, workload_dir));
+    }
+
     let of_cluster = document.get_mut("cluster").and_then(Value::as_table_mut);
     of_cluster.into_iter().for_each(|table| image::anchor(table, workload_dir));
 

@@ -97,6 +97,11 @@ pub(crate) trait Backend: Send + Sync {
         LinkTotals::default()
     }
 
+    /// How many segments of TCP were sent again over it since then, as far as that is seen.
+    fn retransmitted(&self, _from: &str, _to: &str) -> u64 {
+        0
+    }
+
     /// Whether a connection still suffers from a fault that was lifted.
     fn is_backing_off(&self) -> bool {
         false

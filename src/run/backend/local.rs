@@ -11,7 +11,7 @@ use cluster::ports::{self, PortBlock};
 use cluster::{Cluster, ClusterError, Launch, NodeEvent, NodeSpec, Tracing};
 use histories::history::nemesis::{DatagramTotals, LinkTotals};
 use network::{LinkPolicy, Network};
-use tracer::{Traced, Tracer};
+use tracer::{Traced, Tracer, Untouched};
 use workload::Workload;
 
 /// What lets the harness create a network for each node, where that is commonly forbidden.
@@ -32,6 +32,8 @@ pub(super) fn reserve(workload: &Workload, has_networks: bool) -> Result<PortBlo
         "images need namespaces for each node, which are"
     } else if !workload.groups.is_empty() || layout.of_nodes().any(|spec| !spec.fixed_ports.is_empty()) {
         "groups, and ports that are numbers, need a network for each node, which is"
+    } else if cluster.has_packets || layout.of_nodes().any(|spec| spec.asked_ports.is_some()) {
+        "TCP as packets, and find-port, need a network for each node, which is"
     } else if cluster.same_port || !cluster.own_ports.is_empty() {
         "same-port and a list of ports need a network for each node, which is"
     } else {
@@ -95,8 +97,11 @@ impl Backend for Local {
         traced: Traced,
     ) -> Result<Arc<dyn Tracing>, String> {
         self.can_trace.get_or_init(|| tracer::probe(traced).map_err(|why| why.to_string())).clone()?;
-        let volumes = node.process.container.iter().flat_map(|container| container.shared().cloned());
-        let foreign = node.process.confinement.foreign_places().into_iter().chain(volumes).collect();
+        let mut foreign = Untouched::from(node.process.confinement.foreign_places());
+        for mount in &node.process.mounts {
+            if mount.is_on_disk() { &mut foreign.except } else { &mut foreign.folders }
+                .push(mount.volume.place.clone());
+        }
         let tracer = Arc::new(Tracer::start(&spec.id, traced, foreign).map_err(|error| error.to_string())?);
         tracer.set_file_system(node.file_system);
         spec.tracer = Some((Arc::clone(&tracer), traced));
@@ -105,6 +110,10 @@ impl Backend for Local {
 
     fn set_link(&self, from: &str, to: &str, policy: LinkPolicy) -> Result<(), String> {
         self.network.set(from, to, policy).map_err(|error| error.to_string())
+    }
+
+    fn retransmitted(&self, from: &str, to: &str) -> u64 {
+        self.network.counters(from, to).unwrap_or_default().retransmitted_segments
     }
 
     fn link_totals(&self, from: &str, to: &str) -> LinkTotals {

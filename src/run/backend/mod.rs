@@ -15,7 +15,7 @@ use super::plan::all_ports;
 use cluster::ports::PortBlock;
 use histories::history::recorder::Recorder;
 use network::machine::Machine;
-use network::{Addressing, Endpoint, Network};
+use network::{Addressing, Endpoint, Network, Streams};
 use workload::Workload;
 use workload::fault::CLIENTS;
 
@@ -30,11 +30,18 @@ pub(super) fn open(
 ) -> Result<Opened, String> {
     let has_networks = machines.is_some();
     let routed = workload.client.maelstrom.as_ref().map(|maelstrom| maelstrom.latency);
+    let streams = match &options.simulation {
+        _ if workload.cluster.has_packets => Streams::AsPackets,
+        Some(_) => Streams::OnlyProxied,
+        None => Streams::Proxied,
+    };
+    let (seed, absent) = (workload.seed, workload.cluster.absent.clone());
     let settings =
-        network::Options { seed: workload.seed, machines, addressing, routed, ..Default::default() };
+        network::Options { seed, machines, addressing, routed, streams, absent, ..Default::default() };
     let links_to = |first_ports: Vec<u16>| {
         let ids =
             workload.roster.iter().cloned().chain(workload.client.program.iter().map(|_| CLIENTS.into()));
+        let ids = ids.chain(workload.jobs.iter().map(|job| job.name.clone()));
         let ports =
             |place| first_ports.get(place).map_or(Vec::new(), |first| all_ports(workload, place, *first));
         let endpoints: Vec<_> =

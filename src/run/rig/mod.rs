@@ -82,6 +82,9 @@ impl<'a> Rig<'a> {
     /// # Errors
     /// A resource is not available.
     pub fn new(workload: &'a Workload, options: &'a Options) -> Result<Self, String> {
+        if !workload.jobs.is_empty() || workload.containers().any(|it| !it.post_start.is_empty()) {
+            return Err("a single node is crashed here, without jobs or `post-start`: leave these out, or use the fault `power-loss` in a run".to_owned());
+        }
         let folder =
             || Folder::create(&options.results, &workload.name, workload.seed, &[], SystemTime::now());
         let (own, desk) = folder().and_then(|own| Ok((own, folder()?))).map_err(|error| error.to_string())?;

@@ -24,6 +24,8 @@ pub enum Untested {
     NoLoad,
     /// It is a power loss, and the tracer had seen nothing that it could have taken.
     Unwritten,
+    /// It is a power loss, and the data may have been in a volume that several nodes mount.
+    Shared,
 }
 
 impl Untested {
@@ -32,6 +34,7 @@ impl Untested {
             Self::Suspended => "the harness was suspended",
             Self::NoLoad => "no operation ran meanwhile",
             Self::Unwritten => "no write to a file was seen under the load",
+            Self::Shared => "files changed in a volume that several nodes mount, which it does not reach",
         }
     }
 }
@@ -45,7 +48,7 @@ pub(super) fn entries(run: &Run) -> Vec<Entry> {
         let counts = |(fault, why): &(&Fault, Untested)| {
             let is_optional = fault.evidence.drawn == Some(true) && tested().next().is_some();
             match why {
-                Untested::Suspended => true,
+                Untested::Suspended | Untested::Shared => true,
                 Untested::Unwritten => !is_optional,
                 // By chance, one of several short faults may fall between two operations.
                 Untested::NoLoad => !is_optional && example.is_none(),
@@ -67,6 +70,7 @@ fn sentence(first: &Fault, why: Untested, more: usize) -> String {
     let advice = match why {
         Untested::Suspended => "run it again",
         Untested::NoLoad => "a longer fault, or a higher rate of operations, brings some",
+        Untested::Shared => "give each node a volume of its own",
         Untested::Unwritten => {
             "data in `shared` folders, or beyond the first 4 MiB of a mapping, is not seen"
         }
@@ -82,6 +86,7 @@ pub fn untested(run: &Run, fault: &Fault) -> Option<Untested> {
     }
     match Harm::of(&fault.f) {
         _ if !fault.took_effect => None,
+        Some(Harm::LosesUnsynced) if is_unreached(run, fault) => Some(Untested::Shared),
         Some(Harm::LosesUnsynced) => is_unwritten(run, fault).then_some(Untested::Unwritten),
         // These take effect only if they meet data.
         Some(Harm::DamagesFiles | Harm::FailsDisk) => None,
@@ -107,6 +112,13 @@ fn met<'h>(run: &Run<'h>, fault: &Fault) -> Option<&'h Op> {
     let is_lasting = fault.does(&[Impact::EndsProcess]) || Maintenance::of(&fault.f).is_some();
     client_ops(run.history)
         .find(|op| fault.overlaps(op.invoked_ns, op.returned_ns.filter(|_| !is_lasting).unwrap_or(u64::MAX)))
+}
+
+/// Whether nodes that promise to keep their data on disk may have it where a power loss does not reach.
+fn is_unreached(run: &Run, fault: &Fault) -> bool {
+    let mut own = run.machines.iter().filter(|evidence| evidence.of_fault == fault.id);
+    run.history.contract.durability == Durability::Disk
+        && own.any(|it| matches!(it.seen, Seen::Unreached { .. }))
 }
 
 /// Whether a power loss had nothing to take from nodes that promise to keep their data on disk: they keep it where the tracer

@@ -10,7 +10,7 @@
 use std::io;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
 use std::sync::Arc;
-use std::sync::atomic::{AtomicUsize, Ordering};
+use std::sync::atomic::{AtomicU16, AtomicUsize, Ordering};
 use std::time::{Duration, Instant};
 
 use socket2::SockRef;
@@ -50,6 +50,8 @@ pub struct Address {
     known: Arc<AtomicUsize>,
     /// If set, this `host:port` takes the place of the candidates.
     name: Option<Arc<str>>,
+    /// Unless it is 0, this port takes the place of theirs.
+    found_port: Arc<AtomicU16>,
 }
 
 impl From<SocketAddr> for Address {
@@ -62,7 +64,7 @@ impl From<SocketAddr> for Address {
 
 impl Address {
     fn new(places: impl Iterator<Item = Site>) -> Self {
-        Self { places: places.collect(), known: Arc::default(), name: None }
+        Self { places: places.collect(), known: Arc::default(), name: None, found_port: Arc::default() }
     }
 
     /// The address of a node on any machine. `name` is `host:port`. It is resolved for each connection, as a node that was
@@ -77,22 +79,32 @@ impl Address {
     }
 
     pub(super) fn shown(&self) -> String {
-        self.name().map_or_else(|| self.places[0].address.to_string(), str::to_owned)
+        self.name().map_or_else(|| self.place(0).address.to_string(), str::to_owned)
     }
 
     /// The address of a node with a private network. Clients connect from inside it, so that they reach any address
-    /// on which the node listens.
+    /// on which the node listens, but for the loopback of a container.
     pub fn inside(machine: &Machine, port: u16) -> Self {
-        let ips = [Ipv4Addr::LOCALHOST.into(), Ipv6Addr::LOCALHOST.into(), IpAddr::V4(machine.address)];
-        Self::new(
-            ips.into_iter()
-                .map(|ip| Site { network: machine.inside.clone(), address: SocketAddr::new(ip, port) }),
-        )
+        let loopback = [Ipv4Addr::LOCALHOST.into(), Ipv6Addr::LOCALHOST.into()];
+        let ips =
+            loopback.into_iter().filter(|_| machine.gateway().is_none()).chain([IpAddr::V4(machine.address)]);
+        let places =
+            ips.map(|ip| Site { network: machine.inside.clone(), address: SocketAddr::new(ip, port) });
+        Self { found_port: Arc::clone(&machine.client_port), ..Self::new(places) }
     }
 
     /// The node's own port, which may differ from the port of a link to it.
     pub fn port(&self) -> u16 {
-        self.places[0].address.port()
+        match self.found_port.load(Ordering::Relaxed) {
+            0 => self.places[0].address.port(),
+            found => found,
+        }
+    }
+
+    /// The candidate with this index.
+    fn place(&self, index: usize) -> Site {
+        let Site { network, address } = &self.places[index];
+        Site { network: network.clone(), address: SocketAddr::new(address.ip(), self.port()) }
     }
 
     /// Whether `host` is the address of the node's own network.
@@ -135,11 +147,11 @@ impl Address {
             return opened;
         }
         if let Some(known) = self.known.load(Ordering::Relaxed).checked_sub(1) {
-            return open(&self.places[known]).await;
+            return open(&self.place(known)).await;
         }
         let mut refused = None;
-        for (number, place) in (1..).zip(&*self.places) {
-            match open(place).await {
+        for number in 1..=self.places.len() {
+            match open(&self.place(number - 1)).await {
                 Ok(stream) => {
                     self.known.store(number, Ordering::Relaxed);
                     return Ok(stream);

@@ -60,6 +60,21 @@ impl Prober {
         self.client.ready().await
     }
 
+    /// Asks a few things that change nothing. Returns how many of them the node answers as its protocol says, and whether
+    /// that is all. Not recorded.
+    pub async fn understood(&mut self) -> (usize, bool) {
+        let targets = Arc::clone(&self.targets);
+        let (mut understood, mut is_all) = (0, true);
+        for (f, key) in [("read", "k1"), ("status", ""), ("snapshot", "")] {
+            if targets.protocol.has(f) {
+                let answer = self.client.perform(&Request::new(f, key, &Value::Nil)).await;
+                let is_ok = answer.outcome == histories::history::Outcome::Ok;
+                (understood, is_all) = (understood + usize::from(is_ok), is_all && is_ok);
+            }
+        }
+        (understood, is_all)
+    }
+
     /// The record of a question about the node as a whole.
     fn of_node<'a>(&self, targets: &'a Targets, f: &'a str) -> RecordedRequest<'a> {
         let node = &targets.list[self.place].id;

@@ -58,13 +58,24 @@ pub(super) fn mount_all(
     let at = |place: &Path, error: io::Error| {
         io::Error::new(error.kind(), format!("{}: {error}", place.display()))
     };
-    for (tree, place, is_dir) in places {
-        let real = place.canonicalize().unwrap_or_else(|_| (*place).clone());
-        mount_at(tree, &real, *is_dir).map_err(|error| at(place, error))?;
+    let own = |place| {
+        let tree = fs::create_dir_all(place).and_then(|()| clone_tree(&Path::canonicalize(place)?));
+        tree.map(|tree| (tree, place)).map_err(|error| at(place, error))
+    };
+    let own = image.volumes.iter().map(|place| own(place.as_path())).collect::<io::Result<Vec<_>>>()?;
+    let mut all: Vec<_> =
+        places.iter().map(|(tree, place, is_dir)| (tree, place.as_path(), *is_dir)).collect();
+    all.extend(own.iter().map(|(tree, place)| (tree, *place, true)));
+    // An outer one would cover those within it.
+    all.sort_by_key(|(_, place, _)| place.components().count());
+    for (tree, place, is_dir) in all {
+        let real = place.canonicalize().unwrap_or_else(|_| place.to_owned());
+        mount_at(tree, &real, is_dir).map_err(|error| at(place, error))?;
     }
     for folder in image.folders.iter().map(PathBuf::as_path).chain([Path::new(reboot::QUEUES)]) {
         fs::create_dir_all(folder).map_err(|error| at(folder, error))?;
     }
+    image.read_only.iter().try_for_each(|place| view::seal(place).map_err(|error| at(place, error)))?;
     reboot::show_queues();
     system.iter().try_for_each(|system| attach(system, Path::new("/sys")))?;
     // Each start covers it with one that has only the node's processes, which the kernel allows only over a whole one.

@@ -99,6 +99,10 @@ pub struct GuestFiles {
     pub owner: Option<u32>,
     /// Folders that are created if the image lacks them.
     pub folders: Vec<PathBuf>,
+    /// Folders of the image that are volumes: they stay writable, and no mount around them hides them.
+    pub volumes: Vec<PathBuf>,
+    /// The mount points that it cannot write to, which may include `/`.
+    pub read_only: Vec<PathBuf>,
 }
 
 /// The subdirectory of a host's folder for files written by the node, under their original paths.

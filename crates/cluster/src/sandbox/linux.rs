@@ -23,6 +23,11 @@ pub(super) fn limit(jail: &Jail, grouped: bool) -> io::Result<()> {
     if jail.is_distrusted() {
         limit_shared()?;
     }
+    if jail.guest.is_some() {
+        // As an engine has it.
+        let (_, most) = getrlimit(Resource::RLIMIT_NOFILE)?;
+        setrlimit(Resource::RLIMIT_NOFILE, most, most)?;
+    }
     let limits = &jail.limits;
     if let Some(processes) = limits.processes.filter(|_| !grouped)
         && (jail.has_user_namespace() || count_alone())

@@ -168,6 +168,11 @@ pub(super) fn show_processes() {
     }
 }
 
+/// Makes the mount at `path` read-only, but not those below it.
+pub(super) fn seal(path: &Path) -> io::Result<()> {
+    set(path, 0, &Attributes { set: RDONLY, ..Attributes::default() })
+}
+
 fn set(path: &Path, flags: libc::c_int, attributes: &Attributes) -> io::Result<()> {
     let path = c_path(path)?;
     let size = size_of::<Attributes>();

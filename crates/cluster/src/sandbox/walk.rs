@@ -70,6 +70,33 @@ pub fn walk(directory: &Path, each: &mut dyn FnMut(&Path, &Metadata) -> io::Resu
     Ok(())
 }
 
+/// Removes all below `directory`, but for the paths `kept`, which are relative to it, and the folders that lead to them.
+pub fn empty(directory: &Path, kept: &[&Path]) -> io::Result<()> {
+    let mut level = Level::open(directory)?;
+    for entry in level.entries.by_ref() {
+        let (entry, open) = (entry?, fs::Permissions::from_mode(0o700));
+        let (path, name) = (entry.path(), entry.file_name());
+        let within: Vec<&Path> = kept.iter().filter_map(|kept| kept.strip_prefix(&name).ok()).collect();
+        match entry.file_type()?.is_dir() {
+            _ if within.contains(&Path::new("")) => {}
+            false => fs::remove_file(&path)?,
+            true if !within.is_empty() => empty(&path, &within)?,
+            true => {
+                // A program may have closed its folders.
+                let unlock =
+                    |path: &Path, about: &Metadata| match about.is_dir() && about.mode() & 0o700 != 0o700 {
+                        true => fs::set_permissions(path, open.clone()),
+                        false => Ok(()),
+                    };
+                unlock(&path, &entry.metadata()?)?;
+                walk(&path, &mut &unlock)?;
+                fs::remove_dir_all(&path)?;
+            }
+        }
+    }
+    Ok(())
+}
+
 /// `None`: it was removed or replaced since its name was read.
 fn present<T>(found: io::Result<T>) -> io::Result<Option<T>> {
     match found {

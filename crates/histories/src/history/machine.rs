@@ -98,6 +98,12 @@ pub enum Seen {
         call: String,
         path: String,
     },
+    /// Beside [`Seen::PowerLoss`]: under the load, files had changed at this place, which other nodes mount too and no fault reaches.
+    #[doc(hidden)]
+    Unreached { place: String },
+    /// The segments of TCP that the node sent again while a fault was on its links.
+    #[doc(hidden)]
+    Retransmitted { segments: u64 },
     /// Evidence that only a newer version knows.
     #[serde(other)]
     Other,

@@ -87,6 +87,32 @@ fn later_layers_replace_and_remove_what_earlier_ones_have() {
 }
 
 #[test]
+fn an_archive_of_the_oci_with_frames_of_zstd_is_unpacked_whole() {
+    let layer = |entries: &[Entry<'_>]| {
+        tar_of(entries.iter().map(|(name, kind, content)| (*name, *kind, content.as_bytes())))
+    };
+    let lower = layer(&[("again/lower", FILE, "lower"), ("pipe", EntryType::Fifo, "")]);
+    let upper = layer(&[("again/upper", FILE, "upper"), (".wh.again", FILE, ""), ("last", FILE, "last")]);
+    let frame =
+        |part: &[u8]| ruzstd::encoding::compress_to_vec(part, ruzstd::encoding::CompressionLevel::Fastest);
+    let skipped = b"\x50\x2a\x4d\x18\x02\0\0\0ab".to_vec();
+    let upper = [frame(&upper[..1024]), skipped.clone(), frame(&upper[1024..]), skipped].concat();
+    let manifest = br#"{"config":{"digest":"s:c"},"layers":[{"digest":"s:1"},{"digest":"s:2"}]}"#;
+    let index = br#"{"manifests":[{"digest":"s:m"}]}"#;
+    let members = [
+        ("index.json", &index[..]),
+        ("blobs/s/m", manifest),
+        ("blobs/s/c", b"{}"),
+        ("blobs/s/1", &lower),
+        ("blobs/s/2", &upper),
+    ];
+    let folder = tempfile::tempdir().unwrap();
+    let image = unpacked(folder.path(), &tar_of(members.map(|(name, bytes)| (name, FILE, bytes)))).unwrap();
+    assert_eq!(["/again/lower", "/again/upper", "/last"].map(|path| image.text(path)), ["", "upper", "last"]);
+    assert_eq!(image.root.join("pipe").metadata().unwrap().mode() & libc::S_IFMT, libc::S_IFIFO);
+}
+
+#[test]
 fn nothing_outside_is_read_written_or_removed() {
     let folder = tempfile::tempdir().unwrap();
     let outside = folder.path().join("outside");

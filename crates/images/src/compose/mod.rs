@@ -1,11 +1,12 @@
 //! Compose files, as Compose itself reads them: `docker compose config --format json` merges files, fills in variables
 //! and `env_file`, and writes each key in its long form.
 
+pub mod keys;
 mod project;
 
 use std::path::{Path, PathBuf};
 
-pub use project::{Dependency, FileUse, Project, Service, Volume};
+pub use project::{Condition, Hook, Network, Project, Service, Volume};
 
 use crate::Error;
 use crate::tool::{Tool, read_text};
@@ -16,13 +17,18 @@ const VARIABLE: &str = "HARNESS_COMPOSE";
 /// The names under which Compose finds a file in a folder, in its order.
 pub const NAMES: [&str; 4] = ["compose.yaml", "compose.yml", "docker-compose.yml", "docker-compose.yaml"];
 
+/// The same for the file that overrides it, whichever of those names it has.
+const OVERRIDES: [&str; 4] = [
+    "compose.override.yml",
+    "compose.override.yaml",
+    "docker-compose.override.yml",
+    "docker-compose.override.yaml",
+];
+
 /// The Compose file of a folder, with the one that overrides it.
 pub fn files_in(folder: &Path) -> Vec<PathBuf> {
-    let Some(file) = NAMES.iter().map(|name| folder.join(name)).find(|file| file.exists()) else {
-        return Vec::new();
-    };
-    let overrides = ["override.yaml", "override.yml"].map(|end| file.with_extension(end));
-    [file].into_iter().chain(overrides.into_iter().find(|file| file.exists())).collect()
+    let first = |names: [&str; 4]| names.iter().map(|name| folder.join(name)).find(|file| file.exists());
+    first(NAMES).map_or_else(Vec::new, |file| [file].into_iter().chain(first(OVERRIDES)).collect())
 }
 
 /// The command that prints the project of `files` for [`Project::parse`]. It needs no engine.
@@ -58,7 +64,18 @@ pub fn read(files: &[PathBuf]) -> Result<(Project, Vec<String>), Error> {
         return Ok((Project::parse(&text)?, Vec::new()));
     }
     let [json, said] = Tool(command(files)?).run::<&str>(&[], "Compose refuses the file")?;
-    Ok((Project::parse(&json)?, unset_variables(&said)))
+    let mut warnings = unset_variables(&said);
+    if let [file, left_out] =
+        &files.first().and_then(|file| file.parent()).map(files_in).unwrap_or_default()[..]
+        && files.contains(file)
+        && !files.contains(left_out)
+    {
+        let name = left_out.file_name().unwrap_or_default().display();
+        warnings.push(format!(
+            "{name} is not merged, as with `docker compose --file`; name the folder to merge it"
+        ));
+    }
+    Ok((Project::parse(&json)?, warnings))
 }
 
 /// Compose's warnings of variables that it has replaced by nothing.

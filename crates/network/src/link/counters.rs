@@ -48,7 +48,9 @@ counters! {
     reset_connections,
     /// Bytes never delivered because the opener had gone or an end was reset.
     discarded_bytes,
-    /// Datagrams delivered to the receiving end; included in `bytes`.
+    /// Segments that the relay saw a second time.
+    retransmitted_segments,
+    /// Datagrams, and frames of the relay, delivered to the receiving end; included in `bytes`.
     datagrams,
     /// Datagrams lost to a cut.
     cut_datagrams,

@@ -60,8 +60,8 @@ pub struct LinkPolicy {
     pub datagram_faults: DatagramFaults,
 }
 
-/// Faults of datagrams, each with a probability from 0 to 1. Streams are not affected: TCP would retransmit
-/// lost segments and discard corrupted ones.
+/// Faults of datagrams, each with a probability from 0 to 1. They affect the frames of the relay too, but not the
+/// connections of a proxy.
 #[derive(Clone, Copy, Debug, Default, PartialEq)]
 pub struct DatagramFaults {
     /// Lost.

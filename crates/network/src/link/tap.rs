@@ -60,6 +60,11 @@ impl Tap {
         self.copy(bytes, |bytes, at| Piece { connection: None, is_opener: true, bytes, at, is_lost });
     }
 
+    /// Notes that data has passed which could not be copied.
+    pub fn miss(&self) {
+        self.copied.lock().is_incomplete |= self.wanted.load(Relaxed);
+    }
+
     fn copy(&self, bytes: &[u8], piece: impl FnOnce(Bytes, Instant) -> Piece) {
         if bytes.is_empty() || !self.wanted.load(Relaxed) {
             return;

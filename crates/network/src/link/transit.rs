@@ -1,4 +1,4 @@
-//! Datagrams on their way over a directed link, whatever carries them: sockets or the router.
+//! Datagrams on their way over a directed link, whatever carries them: sockets, the relay or the router.
 //!
 //! Without a policy a datagram passes immediately. Otherwise its faults are drawn on receipt and it waits in a queue
 //! ordered by due time, so datagrams can overtake each other.
@@ -35,6 +35,17 @@ pub(crate) struct Transit<A> {
     newest: u64,
 }
 
+/// What a datagram holds.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Form {
+    /// A message.
+    Datagram,
+    /// A part of a connection, which its carrier copies for the tap.
+    Segment,
+    /// Nothing that a program has written.
+    Control,
+}
+
 /// What [`Transit::ended`] needs to know of a datagram.
 #[derive(Clone, Copy)]
 pub(crate) struct Passage {
@@ -42,6 +53,18 @@ pub(crate) struct Passage {
     number: u64,
     received: Instant,
     length: usize,
+    form: Form,
+}
+
+impl Passage {
+    fn record(&self, directed: &DirectedLink, handed_on: Option<Instant>) {
+        let kind = match self.form {
+            Form::Datagram => TaskKind::Forwarder,
+            Form::Segment if self.length > 0 => TaskKind::Connection,
+            Form::Segment | Form::Control => return,
+        };
+        directed.record_transfer(kind, self.received, handed_on, self.length);
+    }
 }
 
 /// A datagram in transit.
@@ -120,11 +143,17 @@ impl<A: Copy> Transit<A> {
     /// Takes a datagram that needs `latency` without any fault. `Some`: the caller must deliver it at once. Otherwise it is
     /// lost, or will be [`due`](Self::due).
     pub fn take(&mut self, bytes: &[u8], address: A, latency: Duration) -> Option<Passage> {
+        self.take_as(Form::Datagram, bytes, address, latency)
+    }
+
+    /// As [`Self::take`], for any form.
+    pub fn take_as(&mut self, form: Form, bytes: &[u8], address: A, latency: Duration) -> Option<Passage> {
+        let message = if form == Form::Datagram { bytes } else { &[] };
         self.received += 1;
         let (policy, number) = (self.state.policy, self.received);
-        let passage = || Passage { number, received: Instant::now(), length: bytes.len() };
+        let passage = || Passage { number, received: Instant::now(), length: bytes.len(), form };
         if policy.is_plain() && latency.is_zero() && self.queue.is_empty() && self.held_back.is_empty() {
-            self.directed.tap.push_datagram(bytes, false);
+            self.directed.tap.push_datagram(message, false);
             return Some(passage());
         }
         let counters = &self.directed.counters;
@@ -133,14 +162,16 @@ impl<A: Copy> Transit<A> {
         let losses = [
             (policy.cut, &counters.cut_datagrams),
             (draw.dropped, &counters.dropped_datagrams),
+            // Its checksum shows the damage.
+            (draw.corrupted.is_some() && form != Form::Datagram, &counters.corrupted_datagrams),
             (self.queued + bytes.len() + COST > limit, &counters.overflowed_datagrams),
         ];
         let loss = losses.into_iter().find(|(happens, _)| *happens);
-        self.directed.tap.push_datagram(bytes, loss.is_some());
+        self.directed.tap.push_datagram(message, loss.is_some());
         let passage = passage();
         if let Some((_, counter)) = loss {
             add(counter, 1);
-            self.directed.record_transfer(TaskKind::Forwarder, passage.received, None, bytes.len());
+            passage.record(&self.directed, None);
             return None;
         }
         let mut bytes: Box<[u8]> = bytes.into();
@@ -216,8 +247,8 @@ impl<A: Copy> Transit<A> {
     }
 
     /// Counts a datagram that the caller has delivered, or could not.
-    pub fn ended(&mut self, Passage { number, received, length }: Passage, is_delivered: bool) {
-        self.directed.record_transfer(TaskKind::Forwarder, received, is_delivered.then(Instant::now), length);
+    pub fn ended(&mut self, passage @ Passage { number, length, .. }: Passage, is_delivered: bool) {
+        passage.record(&self.directed, is_delivered.then(Instant::now));
         let counters = &self.directed.counters;
         if !is_delivered {
             return add(&counters.discarded_datagrams, 1);
@@ -234,8 +265,7 @@ impl<A: Copy> Transit<A> {
 impl<A> Transit<A> {
     fn drop_queued(&mut self) {
         for waiting in self.queue.drain().chain(self.held_back.drain(..).map(|(_, waiting)| waiting)) {
-            let Passage { received, length, .. } = waiting.passage;
-            self.directed.record_transfer(TaskKind::Forwarder, received, None, length);
+            waiting.passage.record(&self.directed, None);
         }
         self.queued = 0;
     }

@@ -10,15 +10,19 @@
 //! Both are network namespaces (network_namespaces(7)). The harness creates its sockets in them; a socket stays in
 //! the namespace where it was created. So nodes can only connect through links, every node has the same address for
 //! all others and for itself, and it can bind any port on any address.
+//!
+//! A container has an address in each of several networks, all on `eth0`. It reaches those who share one with it.
 
 mod namespace;
 #[cfg(target_os = "linux")]
-mod netlink;
+pub(crate) mod netlink;
 #[cfg(target_os = "linux")]
 mod veth;
 
 use std::io;
 use std::net::{Ipv4Addr, SocketAddr};
+use std::sync::Arc;
+use std::sync::atomic::AtomicU16;
 
 pub use namespace::Namespace;
 #[cfg(target_os = "linux")]
@@ -45,41 +49,135 @@ impl From<SocketAddr> for Site {
 /// The most nodes, limited by the addresses.
 const MAX_NODES: usize = 250;
 
+/// An address of a machine, and the network that it is in.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Attachment {
+    pub address: Ipv4Addr,
+    /// The length of the network's prefix, at most 30.
+    pub bits: u8,
+    /// In a network of containers: the address of the machine that runs them, at which their ports are published.
+    pub gateway: Option<Ipv4Addr>,
+    /// What the others in a network of containers call it. The first is its name for a reverse lookup.
+    pub names: Vec<String>,
+    /// Whether an engine too would give the network no way out.
+    pub is_internal: bool,
+}
+
+impl Attachment {
+    pub(crate) fn plain(address: Ipv4Addr) -> Self {
+        Self { address, bits: 24, gateway: None, names: Vec::new(), is_internal: true }
+    }
+
+    pub fn contains(&self, address: Ipv4Addr) -> bool {
+        (address.to_bits() ^ self.address.to_bits()).leading_zeros() >= self.bits.into()
+    }
+
+    pub fn broadcast(&self) -> Ipv4Addr {
+        (self.address.to_bits() | u32::MAX >> self.bits).into()
+    }
+}
+
+/// A TCP port of a container that is also a port of the machine that runs it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Published {
+    /// A further address of that machine.
+    pub address: Option<Ipv4Addr>,
+    pub port: u16,
+    /// The port in the container.
+    pub target: u16,
+}
+
+/// How a machine is connected.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Wiring {
+    /// Empty: it is in one network with all others, at an address that its place gives it.
+    pub attachments: Vec<Attachment>,
+    pub published: Vec<Published>,
+}
+
+impl Wiring {
+    /// That of a machine which comes after `others` and reaches them all. For containers it is the machine that runs them.
+    pub fn of_host(others: &[Wiring]) -> Self {
+        let mut attachments: Vec<Attachment> = Vec::new();
+        for other in others {
+            let plain = Attachment::plain(Ipv4Addr::new(10, 0, 0, (others.len() + 1) as u8));
+            let gateways = other
+                .attachments
+                .iter()
+                .filter_map(|its| Some(Attachment { address: its.gateway?, names: Vec::new(), ..*its }));
+            for own in gateways.chain(other.attachments.is_empty().then_some(plain)) {
+                if attachments.iter().all(|known| known.address != own.address) {
+                    attachments.push(own);
+                }
+            }
+        }
+        Self { attachments, published: Vec::new() }
+    }
+}
+
 /// The private network of one node.
 #[derive(Clone, Debug)]
 pub struct Machine {
     pub inside: Namespace,
     /// The namespace with the addresses of its peers.
     pub around: Namespace,
-    /// The node's address.
+    /// The node's first address.
     pub address: Ipv4Addr,
+    /// The port at which the node was found to serve clients; 0: its first one.
+    pub client_port: Arc<AtomicU16>,
+    pub(crate) wiring: Arc<Wiring>,
 }
 
-fn address_of(place: usize) -> Ipv4Addr {
-    Ipv4Addr::new(10, 0, 0, 1 + place as u8)
+impl Machine {
+    pub fn attachments(&self) -> &[Attachment] {
+        &self.wiring.attachments
+    }
+
+    /// Its own address in the network that `address` is in.
+    pub(crate) fn attachment(&self, address: Ipv4Addr) -> Option<&Attachment> {
+        self.attachments().iter().find(|own| own.contains(address))
+    }
+
+    /// The address of the machine that runs it, if it is a container. Its loopback is then its own affair, as under an engine.
+    pub fn gateway(&self) -> Option<Ipv4Addr> {
+        self.attachments()[0].gateway.filter(|gateway| *gateway != self.address)
+    }
+
+    /// Whether it stands for the machine that runs the containers.
+    pub(crate) fn is_host(&self) -> bool {
+        self.attachments()[0].gateway == Some(self.address)
+    }
+
+    /// The addresses of others that it reaches.
+    pub(crate) fn peers<'a>(&'a self, all: &'a [Machine]) -> impl Iterator<Item = Ipv4Addr> + 'a {
+        let addresses = all.iter().flat_map(Machine::attachments).map(|other| other.address);
+        addresses.filter(|address| self.attachment(*address).is_some_and(|own| own.address != *address))
+    }
 }
 
-/// Creates the networks of `count` nodes. The kernel removes them once they are dropped and no process uses them.
-pub fn build(count: usize) -> io::Result<Vec<Machine>> {
-    if count > MAX_NODES {
+/// Programs make unique ids of it, so each machine has its own. Docker derives it in the same way.
+pub(crate) fn hardware_address(address: Ipv4Addr) -> [u8; 6] {
+    let [a, b, c, d] = address.octets();
+    [2, 0x42, a, b, c, d]
+}
+
+/// Creates a network for each node. The kernel removes them once they are dropped and no process uses them.
+pub fn build(wirings: Vec<Wiring>) -> io::Result<Vec<Machine>> {
+    if wirings.len() > MAX_NODES {
         return Err(io::Error::other(format!("there are addresses for {MAX_NODES} nodes")));
     }
-    let addresses: Vec<_> = (0..count).map(address_of).collect();
-    addresses.iter().map(|address| one(*address, &addresses)).collect()
-}
-
-#[cfg(target_os = "linux")]
-fn one(address: Ipv4Addr, all: &[Ipv4Addr]) -> io::Result<Machine> {
-    let peers: Vec<_> = all.iter().copied().filter(|peer| *peer != address).collect();
-    let inside = Namespace::create()?;
-    let around = Namespace::create()?;
-    veth::connect(&inside, &around, address, &peers)?;
-    Ok(Machine { inside, around, address })
-}
-
-#[cfg(not(target_os = "linux"))]
-fn one(_address: Ipv4Addr, _all: &[Ipv4Addr]) -> io::Result<Machine> {
-    Err(io::Error::new(io::ErrorKind::Unsupported, "only Linux has network namespaces"))
+    let machine = |(number, mut wiring): (u8, Wiring)| {
+        if wiring.attachments.is_empty() {
+            wiring.attachments.push(Attachment::plain(Ipv4Addr::new(10, 0, 0, number)));
+        }
+        let (inside, around, address) =
+            (Namespace::create()?, Namespace::create()?, wiring.attachments[0].address);
+        Ok(Machine { inside, around, address, client_port: Arc::default(), wiring: Arc::new(wiring) })
+    };
+    let machines = (1..).zip(wirings).map(machine).collect::<io::Result<Vec<_>>>()?;
+    #[cfg(target_os = "linux")]
+    machines.iter().try_for_each(|machine| veth::connect(machine, &machines))?;
+    Ok(machines)
 }
 
 /// Not supported.
@@ -98,7 +196,7 @@ mod as_root {
     #[test]
     #[ignore = "slow tier: needs root and network namespaces"]
     fn a_node_reaches_only_the_addresses_of_its_peers() {
-        let machines = build(3).unwrap();
+        let machines = build(vec![Wiring::default(); 3]).unwrap();
         let [a, b, _] = &machines[..] else { panic!("three machines") };
         // The node binds all addresses, and a peer's address has the same port.
         let everywhere = a.inside.run(|| TcpListener::bind("0.0.0.0:8000")).unwrap();
@@ -126,7 +224,7 @@ mod as_root {
     #[test]
     #[ignore = "slow tier: needs root and network namespaces"]
     fn datagrams_of_any_length_pass() {
-        let machines = build(3).unwrap();
+        let machines = build(vec![Wiring::default(); 3]).unwrap();
         let [a, b, _] = &machines[..] else { panic!("three machines") };
         let node = a.inside.run(|| UdpSocket::bind("0.0.0.0:9000")).unwrap();
         let peer = a.around.run(|| UdpSocket::bind((b.address, 9000))).unwrap();

@@ -73,6 +73,11 @@ impl Namespace {
         Ok(Self { created: Some(Arc::new(Created { file, home })) })
     }
 
+    #[cfg(not(target_os = "linux"))]
+    pub(super) fn create() -> io::Result<Self> {
+        Err(io::Error::new(io::ErrorKind::Unsupported, "only Linux has network namespaces"))
+    }
+
     /// A path by which other processes of this user can open it while this process keeps it; `None` for the default.
     pub fn path(&self) -> Option<PathBuf> {
         #[cfg(target_os = "linux")]

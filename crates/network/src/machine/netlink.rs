@@ -1,4 +1,4 @@
-//! Devices, addresses and routes, by rtnetlink(7).
+//! Devices, addresses, routes and rules, by rtnetlink(7).
 
 use std::ffi::CStr;
 use std::io;
@@ -14,6 +14,8 @@ const NEW_LINK: u16 = 16;
 const NEW_ADDRESS: u16 = 20;
 const NEW_ROUTE: u16 = 24;
 const GET_ROUTE: u16 = 26;
+const NEW_RULE: u16 = 32;
+const DELETE_RULE: u16 = 33;
 const LINK_ADDRESS: u16 = 1;
 const LINK_NAME: u16 = 3;
 const LINK_MTU: u16 = 4;
@@ -24,6 +26,7 @@ const INFO_DATA: u16 = 2;
 const VETH_PEER: u16 = 1;
 const ADDRESS: u16 = 1;
 const LOCAL: u16 = 2;
+const BROADCAST: u16 = 4;
 const ROUTE_DEVICE: u16 = 4;
 const ROUTE_METRICS: u16 = 8;
 const FIRST_CONGESTION_WINDOW: u16 = 11;
@@ -36,12 +39,21 @@ const CREATE: u16 = 0x400;
 const APPEND: u16 = 0x800;
 const ERROR: u16 = 2;
 
-/// The address of both ends of a veth pair: without ARP, frames are sent to the sender's own address.
-const HARDWARE_ADDRESS: [u8; 6] = [2, 0, 0, 0, 0, 1];
+// linux/fib_rules.h
+const RULE_DESTINATION: u16 = 1;
+const RULE_DEVICE: u16 = 3;
+const RULE_PRIORITY: u16 = 6;
+const RULE_PROTOCOL: u16 = 22;
+const RULE_FROM_PORTS: u16 = 23;
+const RULE_TO_PORTS: u16 = 24;
+/// A table and an action.
+const TAKE: [u8; 2] = [255, 1];
+const DROP: [u8; 2] = [0, 6];
+
 /// The maximum: packets that never leave the machine need no fragmentation.
 const MTU: u32 = 65_535;
 pub(super) const INSIDE: &CStr = c"eth0";
-pub(super) const AROUND: &CStr = c"peers";
+pub(crate) const AROUND: &CStr = c"peers";
 
 /// Brings up the loopback device, which is down in a new namespace.
 pub fn loopback_up() -> io::Result<()> {
@@ -74,20 +86,30 @@ pub fn hasten_routes() -> io::Result<()> {
     Ok(())
 }
 
-pub(super) struct Netlink(OwnedFd);
+/// Some of the packets that a node sends. The ports are ranges with both ends.
+#[derive(Default)]
+pub(crate) struct Rule {
+    pub address: Option<Ipv4Addr>,
+    pub protocol: Option<u8>,
+    pub from: Option<(u16, u16)>,
+    pub to: Option<(u16, u16)>,
+}
+
+pub(crate) struct Netlink(OwnedFd);
 
 impl Netlink {
-    pub(super) fn open() -> io::Result<Self> {
+    pub(crate) fn open() -> io::Result<Self> {
         let (family, kind) = (AddressFamily::Netlink, SockType::Raw);
         Ok(Self(socket(family, kind, SockFlag::SOCK_CLOEXEC, SockProtocol::NetlinkRoute)?))
     }
 
-    /// Creates a veth pair with one end in this namespace and the other in that of descriptor `namespace`.
-    pub(super) fn veth_pair(&mut self, namespace: i32) -> io::Result<()> {
+    /// Creates a veth pair with one end in this namespace and the other in that of descriptor `namespace`. Both have one
+    /// `address`: without ARP, frames are sent to the sender's own.
+    pub(super) fn veth_pair(&mut self, namespace: i32, address: [u8; 6]) -> io::Result<()> {
         let end = |name: &CStr| {
             let mut end = link(0, libc::IFF_NOARP);
             attribute(&mut end, LINK_NAME, name.to_bytes_with_nul());
-            attribute(&mut end, LINK_ADDRESS, &HARDWARE_ADDRESS);
+            attribute(&mut end, LINK_ADDRESS, &address);
             attribute(&mut end, LINK_MTU, &MTU.to_ne_bytes());
             end
         };
@@ -103,14 +125,14 @@ impl Netlink {
     }
 
     /// Brings `device` up and returns its index.
-    pub(super) fn up(&mut self, device: &CStr) -> io::Result<u32> {
+    pub(crate) fn up(&mut self, device: &CStr) -> io::Result<u32> {
         let index = if_nametoindex(device)?;
         self.request(NEW_LINK, REQUEST_ACK, &link(index, libc::IFF_UP))?;
         Ok(index)
     }
 
     /// Adds the address `own` to `device`, with `other` as the address of its peer.
-    pub(super) fn address(
+    pub(crate) fn address(
         &mut self,
         device: u32,
         own: Ipv4Addr,
@@ -122,6 +144,9 @@ impl Netlink {
         message.extend(device.to_ne_bytes());
         attribute(&mut message, LOCAL, &own.octets());
         attribute(&mut message, ADDRESS, &other.octets());
+        if let Some(hosts) = u32::MAX.checked_shr(bits.into()) {
+            attribute(&mut message, BROADCAST, &(own.to_bits() | hosts).to_be_bytes());
+        }
         self.request(NEW_ADDRESS, REQUEST_ACK | CREATE | APPEND, &message)
     }
 
@@ -130,6 +155,42 @@ impl Netlink {
         let mut message = vec![libc::AF_INET as u8, 0, 0, 0, 254, 3, 253, 1, 0, 0, 0, 0];
         attribute(&mut message, ROUTE_DEVICE, &device.to_ne_bytes());
         self.request(NEW_ROUTE, REQUEST_ACK | CREATE, &message)
+    }
+
+    /// Has the network around a node drop what the node sends to `addresses`, but for the packets that are `taken`.
+    pub(crate) fn take_only(
+        &mut self,
+        taken: impl Iterator<Item = Rule>,
+        addresses: &[Ipv4Addr],
+    ) -> io::Result<()> {
+        let message = |priority: u32, [table, action]: [u8; 2], rule: Option<Rule>| {
+            let bits = if rule.as_ref().is_some_and(|rule| rule.address.is_some()) { 32 } else { 0 };
+            // struct fib_rule_hdr
+            let mut message = vec![libc::AF_INET as u8, bits, 0, 0, table, 0, 0, action, 0, 0, 0, 0];
+            attribute(&mut message, RULE_PRIORITY, &priority.to_ne_bytes());
+            let Some(Rule { address, protocol, from, to }) = rule else { return message };
+            attribute(&mut message, RULE_DEVICE, AROUND.to_bytes_with_nul());
+            address
+                .into_iter()
+                .for_each(|address| attribute(&mut message, RULE_DESTINATION, &address.octets()));
+            protocol.into_iter().for_each(|protocol| attribute(&mut message, RULE_PROTOCOL, &[protocol]));
+            for (kind, ports) in [(RULE_FROM_PORTS, from), (RULE_TO_PORTS, to)] {
+                // The kernel refuses a range that includes the highest port.
+                let ends =
+                    ports.map(|(first, last)| [first, last].map(|port| port.min(u16::MAX - 1).to_ne_bytes()));
+                ends.into_iter().for_each(|ends| attribute(&mut message, kind, ends.as_flattened()));
+            }
+            message
+        };
+        let dropped = addresses.iter().map(|address| Rule { address: Some(*address), ..Rule::default() });
+        let rules = taken
+            .map(|rule| message(1, TAKE, Some(rule)))
+            .chain(dropped.map(|rule| message(2, DROP, Some(rule))));
+        // The first rule of every network takes all that is for its addresses, so it is moved behind these.
+        rules
+            .chain([message(3, TAKE, None)])
+            .try_for_each(|rule| self.request(NEW_RULE, REQUEST_ACK | CREATE, &rule))?;
+        self.request(DELETE_RULE, REQUEST_ACK, &message(0, TAKE, None))
     }
 
     fn send(&mut self, kind: u16, flags: u16, payload: &[u8]) -> io::Result<()> {

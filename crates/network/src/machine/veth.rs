@@ -1,28 +1,27 @@
 //! Connects a node's network with that of its peers' addresses.
 
 use std::io;
-use std::net::Ipv4Addr;
 
-use super::Namespace;
 use super::netlink::{AROUND, INSIDE, Netlink};
+use super::{Machine, hardware_address};
 
-/// Creates a veth pair: one end with `address` in `inside`, the other with the addresses of all peers in `around`.
-pub(super) fn connect(
-    inside: &Namespace,
-    around: &Namespace,
-    address: Ipv4Addr,
-    peers: &[Ipv4Addr],
-) -> io::Result<()> {
+/// Creates a veth pair: one end with the addresses of `machine` inside it, the other with those of its peers around it.
+pub(super) fn connect(machine: &Machine, all: &[Machine]) -> io::Result<()> {
+    let Machine { inside, around, address, .. } = machine;
     around.run(|| {
         settings(&[("ip_forward", "1"), ("tcp_tw_reuse", "1")]);
         let mut netlink = Netlink::open()?;
         netlink.up(c"lo")?;
-        netlink.veth_pair(inside.descriptor().unwrap_or(-1))?;
+        netlink.veth_pair(inside.descriptor().unwrap_or(-1), hardware_address(*address))?;
         let device = netlink.up(AROUND)?;
-        peers.iter().try_for_each(|peer| netlink.address(device, *peer, address, 32))
+        machine.peers(all).try_for_each(|peer| {
+            netlink.address(device, peer, machine.attachment(peer).map_or(*address, |own| own.address), 32)
+        })
     })?;
     inside.run(|| {
-        settings(&[("tcp_tw_reuse", "1")]);
+        // As in a container, anybody may ping. In a user namespace the range must consist of its own ids.
+        let own = format!("{0} {0}", nix::unistd::getegid());
+        settings(&[("tcp_tw_reuse", "1"), ("ping_group_range", &own), ("ping_group_range", "0 2147483647")]);
         // Retries connects every second, for the usual time. With the default backoff a connect could hang for
         // minutes after its peer is back.
         if std::fs::write("/proc/sys/net/ipv4/tcp_syn_linear_timeouts", "127").is_ok() {
@@ -31,13 +30,15 @@ pub(super) fn connect(
         let mut netlink = Netlink::open()?;
         netlink.up(c"lo")?;
         let device = netlink.up(INSIDE)?;
-        netlink.address(device, address, address, 24)?;
+        for own in machine.attachments() {
+            netlink.address(device, own.address, own.address, own.bits)?;
+        }
         netlink.default_route(device)
     })
 }
 
 /// Sets sysctls: ports can be reused after a second, as on loopback, not after a minute; and unknown addresses are
-/// reported as unreachable. Errors are ignored, as these are only faster.
+/// reported as unreachable. Errors are ignored, as a run works without them.
 fn settings(settings: &[(&str, &str)]) {
     for (name, value) in settings {
         let _ = std::fs::write(format!("/proc/sys/net/ipv4/{name}"), value);

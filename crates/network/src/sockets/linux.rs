@@ -36,6 +36,8 @@ pub(in super::super) struct Sockets {
     /// The network namespace to query, and the machine's own address there. Default: this process's namespace.
     network: Namespace,
     own: Option<Ipv4Addr>,
+    /// Whether nobody reaches its loopback.
+    is_container: bool,
     netlink: Option<OwnedFd>,
     sequence: u32,
     /// All datagram sockets, and when they were listed.
@@ -52,7 +54,8 @@ struct SocketEntry {
 impl Sockets {
     /// Queries the sockets of a machine.
     pub fn inside(machine: &Machine) -> Self {
-        Self { network: machine.inside.clone(), own: Some(machine.address), ..Self::default() }
+        let (network, is_container) = (machine.inside.clone(), machine.gateway().is_some());
+        Self { network, own: Some(machine.address), is_container, ..Self::default() }
     }
 
     /// How `port` is listened on, on loopback or at the machine's own address. `_known` is used on other systems.
@@ -94,7 +97,8 @@ impl Sockets {
     fn addresses(&self, port: u16) -> [Option<SocketAddr>; 3] {
         let v4 = SocketAddr::from((Ipv4Addr::LOCALHOST, port));
         let v6 = SocketAddr::from((Ipv6Addr::LOCALHOST, port));
-        [Some(v4), Some(v6), self.own.map(|own| (own, port).into())]
+        let [v4, v6] = [v4, v6].map(|loopback| Some(loopback).filter(|_| !self.is_container));
+        [v4, v6, self.own.map(|own| (own, port).into())]
     }
 
     /// How datagrams are received at `port`; see [`Self::listening`].

@@ -172,16 +172,20 @@ pub(super) fn bound(site: &Site) -> io::Result<Socket> {
     let (domain, protocol) = (Domain::for_address(site.address), Some(Protocol::UDP));
     let socket = site.network.run(|| Socket::new(domain, Type::DGRAM, protocol))?;
     socket.set_nonblocking(true)?;
-    // Best effort: with a smaller buffer, bursts lose more datagrams.
+    enlarge(&socket);
+    socket.bind(&site.address.into())?;
+    Ok(socket)
+}
+
+/// Best effort: with a smaller buffer, bursts lose more datagrams.
+pub(super) fn enlarge(socket: &Socket) {
     #[cfg(target_os = "linux")]
-    let forced = setsockopt(&socket, RcvBufForce, &RECEIVED).is_ok();
+    let forced = setsockopt(socket, RcvBufForce, &RECEIVED).is_ok();
     #[cfg(not(target_os = "linux"))]
     let forced = false;
     if !forced {
         let _ = socket.set_recv_buffer_size(RECEIVED);
     }
-    socket.bind(&site.address.into())?;
-    Ok(socket)
 }
 
 /// Owner, viewer, real address of the socket, and whether the viewer sees it on loopback.

@@ -31,10 +31,9 @@ impl Core {
     ) -> io::Result<Arc<UdpProxy>> {
         let machine = self.nodes[viewer].machine.as_ref();
         let on_loopback = on_loopback && machine.is_some();
-        let mut seen = self
-            .links
-            .iter()
-            .filter(|link| (link.to, link.from, link.is_on_own_loopback()) == (owner, viewer, on_loopback));
+        let mut seen = self.links.iter().filter(|link| {
+            link.has_udp && (link.to, link.from, link.is_on_own_loopback) == (owner, viewer, on_loopback)
+        });
         if (machine.is_some() || real.ip() == Ipv4Addr::LOCALHOST)
             && let Some(link) = seen.clone().find(|link| link.port.number == real.port())
         {

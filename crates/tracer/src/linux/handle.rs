@@ -28,11 +28,10 @@ fn ended() -> io::Error {
 }
 
 impl Tracer {
-    /// `untouched` has the folders, as the node sees them, that it shares with others. Faults leave them out.
-    ///
     /// # Errors
     /// A thread, process or descriptor cannot be had, or the clocks of this kernel cannot be controlled.
-    pub fn start(name: &str, what: Traced, untouched: Vec<PathBuf>) -> io::Result<Self> {
+    pub fn start(name: &str, what: Traced, untouched: impl Into<crate::Untouched>) -> io::Result<Self> {
+        let untouched = untouched.into();
         let (knocker, knocks) = UnixStream::pair()?;
         let (orders, received) = mpsc::channel();
         let (tell, started) = mpsc::channel();

@@ -4,7 +4,6 @@ use std::collections::HashSet;
 use std::io::{self, Read as _};
 use std::os::fd::AsFd as _;
 use std::os::unix::net::UnixStream;
-use std::path::PathBuf;
 use std::sync::mpsc::{Receiver, TryRecvError};
 use std::time::{Duration, Instant};
 
@@ -26,7 +25,7 @@ pub(super) struct Supervisor {
     pub(super) drive: Drive,
     /// While there is one, it gets the calls instead of the drive.
     pub(super) recorder: Option<Recorder>,
-    pub(super) untouched: Vec<PathBuf>,
+    pub(super) untouched: crate::Untouched,
     /// `None` unless clocks are traced.
     pub(super) clock: Option<Clock>,
     bell: Bell,
@@ -39,7 +38,7 @@ pub(super) struct Supervisor {
 
 impl Supervisor {
     /// Must be called on the thread that will [`run`](Self::run) it.
-    pub(super) fn new(what: Traced, untouched: Vec<PathBuf>, knocks: UnixStream) -> io::Result<Self> {
+    pub(super) fn new(what: Traced, untouched: crate::Untouched, knocks: UnixStream) -> io::Result<Self> {
         // SAFETY: zeros are a valid set, which outlives the calls.
         unsafe {
             let mut all: libc::sigset_t = std::mem::zeroed();

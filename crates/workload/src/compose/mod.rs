@@ -1,11 +1,14 @@
 //! `[compose]`: replaces the nodes of a workload by the services of a Compose file, before the workload is decoded.
 //!
-//! The result is an ordinary workload. The services of the store become the nodes of `[cluster]`, and each other one a
-//! `[[group]]` without clients.
+//! The result is an ordinary workload. The services of the store become the nodes of `[cluster]`, other servers
+//! groups without clients, and the rest jobs.
 
+mod networks;
+mod ports;
 mod roles;
 mod services;
 mod tables;
+mod volumes;
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -28,32 +31,24 @@ pub(crate) const KEYS: &[Key] = &[
     key("store", "the services that get clients (default: the most that are alike)", names_schema),
     key(
         "skip",
-        "the services that are not started (default: those from ready-made images that no started service names)",
+        "the services that are not started (default: ready-made dashboards and proxies that no started service names)",
         names_schema,
     ),
+    key("jobs", "further services that may end, and that no fault hits", names_schema),
     key(
         "port",
-        "the port at which the store's services take clients (default: the first that each publishes or exposes)",
+        "the port at which the store's services take clients (default: the workload's, or the one that answers)",
         || json!({ "type": "integer", "minimum": 1, "maximum": 65535 }),
+    ),
+    key(
+        "accept",
+        "keys of the file that are ignored, and cannot be the reason for a violation",
+        names_schema,
     ),
 ];
 
 /// The keys of `[cluster]` that, like those of an image, say how nodes are started, which is now the business of the Compose file.
-const REPLACED: [&str; 13] = [
-    "nodes",
-    "command",
-    "port",
-    "ports",
-    "same-port",
-    "host-network",
-    "copy",
-    "files",
-    "cwd",
-    "after",
-    "ready",
-    "names",
-    "only",
-];
+const REPLACED: &str = "nodes command env port ports same-port find-port host-network copy files cwd after ready restart stop-within names only absent doubts";
 
 /// What else says where the nodes come from although `root` has `[compose]`, and the remedy. It is found before images are built.
 pub(crate) fn conflict(root: &Table, overrides: &Overrides) -> Option<(String, String)> {
@@ -94,13 +89,14 @@ fn replace_nodes(root: &mut Table, field: &Field<'_>, workload_dir: &Path) -> Op
     let file = section.required("file", "file = \"compose.yaml\"")?;
     let port =
         section.field("port").map_or(Some(None), |port| port.whole(1..=65535).map(|port| Some(port as u16)));
-    let (store, skip, files) =
-        (texts(&section, "store"), texts(&section, "skip"), files(&file, workload_dir));
-    let (choices, files) = (Choices { store: store?, skip: skip?, port: port? }, files?);
+    let [store, skip, jobs, accept] = ["store", "skip", "jobs", "accept"].map(|key| texts(&section, key));
+    let (files, accept) = (files(&file, workload_dir)?, accept?.unwrap_or_default());
+    let choices =
+        Choices { store: store?, skip: skip?, jobs: jobs?, accept, port: port?, ..of_workload(root) };
     let translate = || {
-        let (project, mut notes) = images::compose::read(&files)?;
-        let services = services::of(&project, &choices, &mut notes)?;
-        Ok((tables::of(&services), notes))
+        let (project, warnings) = images::compose::read(&files)?;
+        let plan = services::of(&project, &choices)?;
+        Ok((tables::of(&plan, &choices), [plan.notes, warnings].concat()))
     };
     let name = files[0].file_name().unwrap_or_default().to_string_lossy();
     let (new, mut notes) = translate()
@@ -108,6 +104,53 @@ fn replace_nodes(root: &mut Table, field: &Field<'_>, workload_dir: &Path) -> Op
         .ok()?;
     insert(root, &new, &mut notes);
     Some(notes.into_iter().map(|note| format!("{name}: {note}")).collect())
+}
+
+/// Whether the workload was written for programs of this machine, which its `[needs]` and its commands name.
+fn is_for_this_machine(root: &Table) -> bool {
+    let has = |key| root.table("cluster").is_some_and(|cluster| cluster.get(key).is_some());
+    root.get("needs").is_some() && has("command") && !has("image") && !has("build")
+}
+
+fn of_workload(root: &Table) -> Choices {
+    let cluster = root.table("cluster").map(Table::to_toml).unwrap_or_default();
+    let number = |value: &toml::Value| u16::try_from(value.as_integer()?).ok().filter(|port| *port > 0);
+    let port = cluster.get("port").and_then(number);
+    let is_the_systems = is_for_this_machine(root)
+        || cluster.get("same-port").is_some_and(|same| same.as_bool() == Some(true));
+    let further = cluster.get("ports").and_then(toml::Value::as_table).filter(|_| is_for_this_machine(root));
+    let named = further.into_iter().flatten().filter_map(|(name, value)| {
+        Some((
+            name.clone(),
+            value.get("number").and_then(number).or_else(|| port?.checked_add(number(value)?))?,
+        ))
+    });
+    Choices {
+        workload_port: port.map(|port| (port, is_the_systems)),
+        named_ports: named.collect(),
+        has_client_program: root.table("client").is_some_and(|client| client.get("command").is_some()),
+        ..Choices::default()
+    }
+}
+
+/// Lets the commands of a workload for this machine's programs run here still, with its variables and with the files that they name.
+/// Returns these keys of `[cluster]`.
+fn keep_commands(root: &mut Table) -> Vec<Entry> {
+    let users = ["setup", "commands", "members", "fault"].into_iter().filter_map(|key| root.get(key));
+    let text: String = users.map(|entry| entry.node.to_toml().to_string()).collect();
+    // The nodes' own programs come with their images.
+    let _ = config::unset(root, "needs.check");
+    if root.table("needs").is_some_and(|needs| needs.get("client").is_none()) {
+        let _ = config::unset(root, "needs");
+    }
+    let Some(cluster) = root.table_mut("cluster") else { return Vec::new() };
+    cluster.fill(&[key("env", "", text_schema).or("{}")]);
+    cluster
+        .table_mut("files")
+        .into_iter()
+        .for_each(|files| files.entries.retain(|file| text.contains(&file.key)));
+    let env = cluster.get("env").map(|env| Entry { key: "commands-outside".to_owned(), ..env.clone() });
+    env.into_iter().chain(cluster.get("files").cloned()).collect()
 }
 
 fn files(field: &Field<'_>, workload_dir: &Path) -> Option<Vec<PathBuf>> {
@@ -135,13 +178,17 @@ fn insert(root: &mut Table, new: &toml::Table, notes: &mut Vec<String>) {
     let text: Arc<str> = format!("# the Compose file as a workload\n{new}").into();
     let Ok(parsed) = toml::de::DeTable::parse(&text) else { return };
     let mut new = Table::from_toml(parsed.get_ref(), &|range| Origin::flag(&text, range));
-    let settings = settings(root);
+    let (settings, kept) = match is_for_this_machine(root) {
+        true => (Vec::new(), keep_commands(root)),
+        false => (settings(root), Vec::new()),
+    };
     if let Some(cluster) = new.table_mut("cluster") {
         let old = root.table("cluster").into_iter().flat_map(|old| &old.entries);
-        let is_replaced = |key: &str| key == "env" || REPLACED.contains(&key) || image::has_key(key);
-        cluster.entries.extend(old.filter(|entry| !is_replaced(&entry.key)).cloned());
+        let is_replaced =
+            |key: &str| REPLACED.split(' ').any(|replaced| replaced == key) || image::has_key(key);
+        cluster.entries.extend(old.filter(|entry| !is_replaced(&entry.key)).cloned().chain(kept));
     }
-    root.entries.retain(|entry| !matches!(entry.key.as_str(), "cluster" | "group"));
+    root.entries.retain(|entry| !matches!(entry.key.as_str(), "cluster" | "group" | "job"));
     root.entries.extend(new.entries);
     // It would stand for the bundled node.
     let _ = config::unset(root, "vars.node");

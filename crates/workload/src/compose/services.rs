@@ -1,85 +1,137 @@
-//! The services that are started, each with what it needs: its image, ports, volumes and order.
+//! The services that are started, each with what it needs: its image, addresses, ports, volumes and order.
 
-use std::collections::BTreeMap;
-use std::path::Path;
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 
-use images::compose::{Project, Service};
+use images::compose::keys::{Treatment, treatment};
+use images::compose::{Condition, Project, Service};
 use images::{Error, Image, Source};
+use network::machine::Attachment;
 
-use super::roles::{self, Choices, Roles};
+use super::networks::{self, Networks};
+use super::ports::{self, Ports};
+use super::roles::{self, Choices, Role};
+use super::volumes;
+use crate::fault::CLIENTS;
+use crate::fault::roster::CLUSTER;
+use crate::fault::target::WORDS;
 use crate::sections::cluster::MAX_NODES;
 use config::list;
 
-/// Each port has a link for each pair of nodes.
-const MOST_PORTS: usize = 16;
+/// A Compose file as it is run.
+#[derive(Debug, Default)]
+pub(super) struct Plan<'a> {
+    /// The store's services come first, and each after those of its role on which it depends.
+    pub started: Vec<Started<'a>>,
+    /// The host names of the other services.
+    pub absent: Vec<String>,
+    /// What differs from Docker so that a right system may fail, in words that follow "the reason may be that".
+    pub doubts: Vec<String>,
+    /// What was assumed, in sentences without a full stop.
+    pub notes: Vec<String>,
+}
 
-/// Keys that change nothing for a run, so that it is not worth saying that they are ignored.
-const HARMLESS: [&str; 7] = ["labels", "logging", "tty", "stdin_open", "pull_policy", "init", "env_file"];
-
-/// A service that is started.
 #[derive(Debug)]
 pub(super) struct Started<'a> {
     pub name: &'a str,
     pub service: &'a Service,
-    pub is_store: bool,
-    /// One for each replica, with its host names.
-    pub nodes: Vec<(String, Vec<String>)>,
+    pub role: Role,
+    /// The id and the networks of each replica.
+    pub containers: Vec<(String, Vec<Attachment>)>,
     pub source: Source,
-    /// The first is the one for clients.
-    pub ports: Vec<u16>,
+    pub image: Arc<Image>,
+    pub ports: Ports,
     /// As a workload writes them.
-    pub volumes: Vec<String>,
-    /// The nodes that must be ready before it starts.
+    pub volumes: Vec<toml::Value>,
+    /// The nodes and jobs that must be ready before it starts.
     pub after: Vec<String>,
     /// Its health check, if another service waits for that.
     pub ready: Option<Vec<String>>,
+    /// Whether another service waits for its end.
+    pub ends: bool,
 }
 
-/// The store's services come first, and each after those of its kind on which it depends.
-pub(super) fn of<'a>(
-    project: &'a Project,
-    choices: &Choices,
-    notes: &mut Vec<String>,
-) -> Result<Vec<Started<'a>>, Error> {
-    let roles = roles::of(project, choices)?;
-    let names = [in_order(project, &roles.store), in_order(project, &roles.others)].concat();
-    let count = names.iter().map(|name| project.services[*name].replicas()).fold(0, usize::saturating_add);
+pub(super) fn of<'a>(project: &'a Project, choices: &Choices) -> Result<Plan<'a>, Error> {
+    let (store, mut others) = roles::of(project, choices)?;
+    let count = store
+        .iter()
+        .chain(&others)
+        .map(|name| project.services[*name].replicas())
+        .fold(0, usize::saturating_add);
     if count > MAX_NODES {
         return Err(Error::new(format!("it has {count} containers, and a run at most {MAX_NODES} nodes")));
     }
+    let (mut plan, wanted) = (Plan::default(), [store.clone(), others.clone()].concat());
     // Before any build, which takes longer.
-    names.iter().try_for_each(|name| refuse_unsupported(project, name, &names))?;
-    let mut all = Vec::new();
+    wanted.iter().try_for_each(|name| refuse_unsupported(project, name))?;
+    let of_service =
+        |name: &str, Error { what, help }| Error { what: format!("service {name}: {what}"), help };
+    let mut images = BTreeMap::new();
+    for name in &wanted {
+        let service = &project.services[*name];
+        let is_needed = store.contains(name)
+            || service.build.is_some() && service.unavailable.is_none()
+            || roles::is_needed(project, name, &wanted);
+        match image(service) {
+            Ok(image) => _ = images.insert(*name, image),
+            Err(error) if is_needed => return Err(of_service(name, error)),
+            // Whether the nodes miss a server shows in their lookups.
+            Err(Error { what, .. }) if !service.ports.is_empty() => {
+                plan.notes.push(format!("{name} was left out, as {what}"))
+            }
+            Err(Error { what, .. }) => plan
+                .doubts
+                .push(format!("{name} was left out, as {what} (`compose.skip` says that it is not needed)")),
+        }
+    }
+    others.retain(|name| images.contains_key(name));
+    let names = [in_order(project, &store), in_order(project, &others)].concat();
+    let role = |name: &str| roles::role(project, (name, &images[name]), (&store, &names), choices);
+    let mut networks = Networks::of(project, &names)?;
     for name in &names {
-        let (service, is_store) = (&project.services[*name], roles.store.contains(name));
-        let source = roles::source(service);
-        let of_service = |Error { what, help }| Error { what: format!("service {name}: {what}"), help };
-        let image =
-            service.unavailable.as_ref().map_or_else(|| images::obtain(&source), |why| Err(Error::new(why)));
-        let image = image.map_err(of_service)?;
-        let ports = ports(project, name, &image, choices.port.filter(|_| is_store)).map_err(of_service)?;
-        let waits =
-            |other: &Service| other.depends_on.get(*name).is_some_and(|on| on.condition == "service_healthy");
-        let is_awaited = names.iter().any(|other| waits(&project.services[*other]));
-        // Nodes of the store start in order anyway, and one of them may not be ready without the others.
-        let after = service.depends_on.iter().filter(|(other, on)| {
-            let is_peer = is_store && roles.store.contains(&other.as_str());
-            names.contains(&other.as_str()) && (on.condition == "service_healthy" || !is_peer)
-        });
-        all.push(Started {
+        let (service, image) = (&project.services[*name], Arc::clone(&images[name]));
+        let is_awaited = |condition| {
+            names.iter().any(|other| {
+                project.services[*other].depends_on.get(*name).is_some_and(|on| on.condition == condition)
+            })
+        };
+        let container =
+            |(id, number): (String, usize)| networks.attach(name, number, &id).map(|networks| (id, networks));
+        let containers = ids(project, name).into_iter().zip(1..).map(container).collect::<Result<_, _>>();
+        plan.started.push(Started {
             name,
             service,
-            is_store,
-            nodes: nodes(project, name),
-            source,
-            ports,
-            volumes: volumes(project, name, &names).map_err(of_service)?,
-            after: after.flat_map(|(other, _)| nodes(project, other)).map(|(id, _)| id).collect(),
-            ready: is_awaited.then(|| health_check(service, &image)).flatten(),
+            role: role(name),
+            containers: containers.map_err(|error| of_service(name, error))?,
+            source: roles::source(service),
+            ports: ports::of(project, (name, &image), &store, choices),
+            volumes: volumes::of(project, name, &names).map_err(|error| of_service(name, error))?,
+            after: awaited(project, name, &names, &role)
+                .into_iter()
+                .flat_map(|other| ids(project, other))
+                .collect(),
+            ready: is_awaited(Condition::Healthy).then(|| health_check(service, &image)).flatten(),
+            ends: is_awaited(Condition::Completed),
+            image,
         });
     }
-    notes.splice(..0, describe(&all, &roles));
-    Ok(all)
+    let absent: Vec<&str> =
+        project.services.keys().map(String::as_str).filter(|name| !names.contains(name)).collect();
+    plan.absent = absent.iter().flat_map(|name| roles::host_names(project, name)).collect();
+    plan.notes.splice(..0, describe(&plan.started, &absent, choices)?);
+    tell_differences(project, choices, &mut plan);
+    Ok(plan)
+}
+
+fn image(service: &Service) -> Result<Arc<Image>, Error> {
+    let source = roles::source(service);
+    match &service.unavailable {
+        Some(why) => Err(Error::new(why)),
+        None if service.pull_policy.as_deref() == Some("never") && images::needs_a_pull(&source) => {
+            Err(Error::new(format!("the image {source} is not here, and its `pull_policy` is never")))
+        }
+        None => images::obtain(&source),
+    }
 }
 
 fn in_order<'a>(project: &Project, names: &[&'a str]) -> Vec<&'a str> {
@@ -94,153 +146,63 @@ fn in_order<'a>(project: &Project, names: &[&'a str]) -> Vec<&'a str> {
     ordered
 }
 
-/// What would make the system behave otherwise than under Compose, so that it could be blamed for it.
-fn refuse_unsupported(project: &Project, name: &str, started: &[&str]) -> Result<(), Error> {
-    let service = &project.services[name];
-    let refuse = |what: &str, help: &str| Err(Error::with_help(format!("service {name} {what}"), help));
-    if let Some(mode) = service.network_mode.as_deref().filter(|mode| !["bridge", "default"].contains(mode)) {
-        let help = "each node needs a network of its own, or no fault could part them: remove it, and let the services \
-                    reach each other by name";
-        return refuse(&format!("has `network_mode: {mode}`"), help);
-    }
-    if service.others.contains_key("volumes_from") {
-        return refuse("has `volumes_from`", "give the volume a name, and list it in both services");
-    }
-    let unusual = service.build.iter().flat_map(|build| build.others.keys());
-    for key in unusual
-        .filter(|key| ["dockerfile_inline", "additional_contexts", "secrets", "ssh"].contains(&key.as_str()))
-    {
-        if matches!(roles::source(service), Source::Build(_)) {
-            return refuse(
-                &format!("is built with `{key}`"),
-                "build it with Compose, and give the service only that `image`",
-            );
+/// The services that must be ready before `name` starts. Where Docker waits only for a start, the store is not awaited, as it may not
+/// be ready without those that follow; but what the store waits for is.
+fn awaited<'a>(
+    project: &'a Project,
+    name: &str,
+    started: &[&str],
+    role: &dyn Fn(&str) -> Role,
+) -> BTreeSet<&'a str> {
+    let (mut awaited, mut open, mut seen) = (BTreeSet::new(), vec![&project.services[name]], BTreeSet::new());
+    while let Some(service) = open.pop() {
+        for (other, on) in service.depends_on.iter().filter(|(other, _)| started.contains(&other.as_str())) {
+            if on.condition != Condition::Started || role(other) != Role::Store {
+                awaited.insert(other.as_str());
+            } else if seen.insert(other) {
+                open.push(&project.services[other]);
+            }
         }
     }
-    let is_job = |other: &&str| {
-        project.services[*other]
-            .depends_on
-            .get(name)
-            .is_some_and(|on| on.condition == "service_completed_successfully")
-    };
-    if started.iter().any(is_job) {
-        return refuse("is a job that ends, and a node must keep running", &how_to_skip(name));
+    awaited
+}
+
+/// The id of each replica of a service.
+fn ids(project: &Project, name: &str) -> Vec<String> {
+    match project.services[name].replicas() {
+        1 if !is_reserved(name) => vec![name.to_owned()],
+        replicas => (1..=replicas).map(|number| format!("{name}-{number}")).collect(),
     }
-    let is_told =
-        started.iter().any(|other| !roles::mentions(project, &project.services[*other], name).is_empty());
-    if let Some(address) = roles::fixed_addresses(service).next().filter(|_| !is_told && started.len() > 1) {
-        let help = "nodes get other addresses, which replace the fixed ones only in `command` and `environment`: use the \
-                    service's name in other files, and remove `ipv4_address`";
-        return refuse(&format!("has the fixed address {address}, which no command or variable names"), help);
-    }
-    Ok(())
 }
 
-fn how_to_skip(name: &str) -> String {
-    format!(
-        "leave it out with --set 'compose.skip=[{name:?}]', and let a [[setup]] step do its work if it has any"
-    )
+/// Whether workloads mean something else by it.
+pub(super) fn is_reserved(name: &str) -> bool {
+    WORDS.contains(&name) || [CLUSTER, CLIENTS].contains(&name)
 }
 
-fn nodes(project: &Project, name: &str) -> Vec<(String, Vec<String>)> {
-    let (names, replicas) = (roles::host_names(project, name), project.services[name].replicas());
-    let replica = |number: usize| {
-        let id = if replicas == 1 { name.to_owned() } else { format!("{name}-{number}") };
-        // Compose names each container after the project too.
-        let container = (replicas > 1).then(|| format!("{}-{name}-{number}", project.name));
-        let own = (replicas > 1 && project.services[name].hostname.is_none()).then(|| id.clone());
-        (id, own.into_iter().chain(names.iter().cloned()).chain(container).collect())
-    };
-    (1..=replicas).map(replica).collect()
-}
-
-/// Compose lets services reach every port, but a link must be declared. What is missing here is found when the nodes listen.
-fn ports(project: &Project, name: &str, image: &Image, chosen: Option<u16>) -> Result<Vec<u16>, Error> {
+/// The keys of a service, and of what it uses, that do not have the effect that they have under Docker. Each with its name.
+fn unusual<'a>(project: &'a Project, name: &str) -> impl Iterator<Item = (String, Treatment)> + use<'a> {
     let service = &project.services[name];
-    let number = |text: &str| text.split(|c: char| !c.is_ascii_digit()).next()?.parse::<u16>().ok();
-    let range = |text: &String| {
-        Some(number(text)?..=text.split_once('-').map_or(number(text), |(_, last)| number(last))?)
-    };
-    let mentions = project.services.values().flat_map(|other| roles::mentions(project, other, name));
-    let mut found: Vec<u16> =
-        chosen.into_iter().chain(service.ports.iter().map(|port| port.target)).collect();
-    found.extend(service.expose.iter().filter_map(range).flatten());
-    let (told, exposed): (Vec<u16>, Vec<u16>) = (
-        mentions.filter_map(|rest| number(rest.strip_prefix(':')?)).collect(),
-        image.config.exposed().filter_map(range).flatten().collect(),
+    let mut owners = vec![String::new(), format!("services.{name}")];
+    owners.extend(networks::keys(service).iter().map(|key| format!("networks.{key}")));
+    owners.extend(
+        service.volumes.iter().filter_map(|volume| Some(format!("volumes.{}", volume.source.as_ref()?))),
     );
-    // An image that all nodes share may expose the ports of all.
-    found.extend(told.iter().filter(|port| exposed.contains(port)).chain(&exposed).chain(&told));
-    // Its own settings, such as RAFT_PORT=7000 and `--raft-port 7000`.
-    let words: Vec<&String> = service.entrypoint.iter().chain(&service.command).flatten().collect();
-    let options = words.windows(2).map(|pair| (pair[0].as_str(), pair[1].as_str()));
-    let variables =
-        service.environment.iter().filter_map(|(name, value)| Some((name.as_str(), value.as_deref()?)));
-    let settings = variables.chain(options).chain(words.iter().filter_map(|word| word.split_once('=')));
-    let is_port = |name: &str| name.to_lowercase().split(['-', '_']).any(|word| word == "port");
-    found.extend(
-        settings.filter(|(name, _)| is_port(name)).filter_map(|(_, value)| value.parse::<u16>().ok()),
-    );
-    let ports: Vec<u16> = histories::unique(found).filter(|port| *port > 0).take(MOST_PORTS).collect();
-    if ports.is_empty() {
-        let help =
-            format!("give it `expose` if it listens; if it is a client or a job, {}", how_to_skip(name));
-        return Err(Error::with_help("it has no port", help));
-    }
-    Ok(ports)
+    owners.extend(service.secrets.iter().map(|used| format!("secrets.{}", used.source)));
+    owners.extend(service.configs.iter().map(|used| format!("configs.{}", used.source)));
+    let paths = owners.into_iter().filter_map(|owner| project.unusual.get(&owner)).flatten();
+    paths.map(|path| {
+        (path.trim_start_matches("services.*.").replace("*.", "").escape_debug().to_string(), treatment(path))
+    })
 }
 
-fn volumes(project: &Project, name: &str, started: &[&str]) -> Result<Vec<String>, Error> {
-    let service = &project.services[name];
-    let mut volumes = Vec::new();
-    for volume in &service.volumes {
-        let users = |source: &str| {
-            let uses = |other: &&Service| other.volumes.iter().any(|it| it.source.as_deref() == Some(source));
-            started
-                .iter()
-                .map(|other| &project.services[*other])
-                .filter(uses)
-                .map(Service::replicas)
-                .sum::<usize>()
-        };
-        let source = match (volume.kind.as_str(), volume.source.as_deref()) {
-            // An engine creates a folder that is missing.
-            ("bind", Some(path)) => Path::new(path).exists().then(|| path.to_owned()),
-            // With the prefix, no name can be taken for a path.
-            ("volume", Some(name)) => (users(name) > 1).then(|| format!("volume-{name}")),
-            ("volume" | "tmpfs", _) => None,
-            (kind, _) => return Err(Error::new(format!("a volume of the type `{kind}` is not supported"))),
-        };
-        volumes.push(mount(source, &volume.target)?);
-    }
-    let files =
-        [(&service.secrets, &project.secrets, "/run/secrets"), (&service.configs, &project.configs, "/")];
-    for (uses, sources, folder) in files {
-        for used in uses {
-            let file = sources.get(&used.source).and_then(|source| source.file.as_ref());
-            let file = file.ok_or_else(|| {
-                Error::with_help(
-                    format!("{} is no file", used.source),
-                    "give it `file`, with a path in the project",
-                )
-            })?;
-            let place = Path::new(folder).join(used.target.as_ref().unwrap_or(&used.source));
-            volumes.push(mount(Some(file.display().to_string()), &place.to_string_lossy())?);
+fn refuse_unsupported(project: &Project, name: &str) -> Result<(), Error> {
+    unusual(project, name).try_for_each(|(key, treatment)| match treatment {
+        Treatment::Refused(help) => {
+            Err(Error::with_help(format!("service {name} has `{key}`, which is not supported"), help))
         }
-    }
-    Ok(volumes)
-}
-
-/// An item of `volumes` in a workload.
-fn mount(source: Option<String>, place: &str) -> Result<String, Error> {
-    // A part of it would be read as the source.
-    if !place.starts_with('/') || place.contains(':') {
-        return Err(Error::with_help(
-            format!("it mounts something at {place:?}"),
-            "expected an absolute path without a colon",
-        ));
-    }
-    Ok(source.map_or_else(|| place.to_owned(), |source| format!("{source}:{place}")))
+        _ => Ok(()),
+    })
 }
 
 fn health_check(service: &Service, image: &Image) -> Option<Vec<String>> {
@@ -257,57 +219,70 @@ fn health_check(service: &Service, image: &Image) -> Option<Vec<String>> {
     }
 }
 
-/// What was assumed and ignored.
-fn describe(all: &[Started<'_>], roles: &Roles<'_>) -> Vec<String> {
-    let mut ports: Vec<u16> = all.iter().filter(|it| it.is_store).map(|it| it.ports[0]).collect();
-    ports.dedup();
-    let ports: Vec<String> = ports.iter().map(u16::to_string).collect();
-    let mut notes = vec![format!(
-        "clients go to {}, at port {} (`compose.store` and `compose.port` change that)",
-        list(&roles.store, "and"),
-        list(&ports, "and")
-    )];
-    if !roles.others.is_empty() {
-        notes.push(format!("started without clients: {}", list(&roles.others, "and")));
-    }
-    if !roles.skipped.is_empty() {
-        notes.push(format!("not started: {} (`compose.skip` changes that)", list(&roles.skipped, "and")));
-    }
-    let mut remarks: BTreeMap<String, Vec<&str>> = BTreeMap::new();
-    for Started { name, service, ready, volumes, .. } in all {
-        let deployed = service.deploy.iter().flat_map(|deploy| &deploy.others);
-        let deployed = deployed.filter(|(_, value)| value.as_object().is_none_or(|table| !table.is_empty()));
-        let keys =
-            service.others.keys().filter(|key| !key.starts_with("x-") && !HARMLESS.contains(&key.as_str()));
-        let keys = keys.cloned().chain(deployed.map(|(key, _)| format!("deploy.{key}")));
-        let ignored = keys.map(|key| match key.as_str() {
-            "restart" => "`restart` is ignored, as it would undo kills".to_owned(),
-            key => format!("`{key}` is ignored"),
-        });
-        let has_copies = volumes.iter().any(|volume| volume.starts_with('/') && volume.contains(":/"));
-        let others = [
-            (
-                service.healthcheck.is_some() && ready.is_none(),
-                "`healthcheck` is not run, as no service waits for it",
-            ),
-            (has_copies, "each node gets its own copy of what is mounted from this machine"),
-            (
-                service.volumes.iter().any(|volume| volume.kind == "tmpfs"),
-                "a `tmpfs` keeps its files over a restart",
-            ),
-            (roles::fixed_addresses(service).next().is_some(), "the node's address replaces `ipv4_address`"),
-            (service.networks.len() > 1, "all nodes are in one network"),
-        ];
-        for remark in
-            ignored.chain(others.into_iter().filter(|(holds, _)| *holds).map(|(_, text)| text.to_owned()))
+/// Which service has which role.
+///
+/// # Errors
+/// A client program would need a port that is not known.
+fn describe(all: &[Started<'_>], absent: &[&str], choices: &Choices) -> Result<Vec<String>, Error> {
+    let of_role = |role| all.iter().filter(move |it| it.role == role);
+    let names = |role| of_role(role).map(|it| it.name).collect::<Vec<_>>();
+    let shown = |ports: Vec<u16>, word| {
+        list(&histories::unique(ports).map(|port| port.to_string()).collect::<Vec<_>>(), word)
+    };
+    let asked: Vec<&Vec<u16>> = of_role(Role::Store).filter_map(|it| it.ports.asked.as_ref()).collect();
+    let place = match asked.iter().all(|ports| ports.len() == 1) {
+        true => format!("port {}", shown(of_role(Role::Store).map(|it| it.ports.all[0]).collect(), "and")),
+        false if choices.has_client_program => {
+            let help = "name it with --set compose.port=NUMBER, as a client program cannot be asked";
+            return Err(Error::with_help("it does not show at which port the store serves clients", help));
+        }
+        false if asked.iter().any(|ports| ports.is_empty()) => "the port that answers them".to_owned(),
+        false => format!(
+            "port {}, whichever answers them",
+            shown(asked.into_iter().flatten().copied().collect(), "or")
+        ),
+    };
+    let clients = format!(
+        "clients go to {}, at {place} (`compose.store` and `compose.port` change that)",
+        list(&names(Role::Store), "and")
+    );
+    let others = [
+        (names(Role::Node), "started without clients", ""),
+        (names(Role::Job), "started as jobs, which may end and which no fault hits", ""),
+        (absent.to_vec(), "not started", " (`compose.skip` changes that)"),
+    ];
+    let others = others.into_iter().filter(|(names, ..)| !names.is_empty());
+    Ok([clients]
+        .into_iter()
+        .chain(others.map(|(names, what, help)| format!("{what}: {}{help}", list(&names, "and"))))
+        .collect())
+}
+
+fn tell_differences(project: &Project, choices: &Choices, plan: &mut Plan<'_>) {
+    let (mut lifted, mut ignored) = (BTreeSet::new(), BTreeMap::<String, Vec<&str>>::new());
+    for Started { name, service, role, .. } in &plan.started {
+        let has_hook = *role == Role::Job && !service.post_start.is_empty();
+        for (key, treatment) in
+            unusual(project, name).chain(has_hook.then(|| ("post_start".to_owned(), Treatment::Differs)))
         {
-            remarks.entry(remark).or_default().push(name);
+            match treatment {
+                // Without a service that waits for it, a health check changes nothing under Docker either.
+                Treatment::Lifted if key.starts_with("healthcheck") => {}
+                Treatment::Differs if !choices.accept.contains(&key) => {
+                    ignored.entry(key).or_default().push(name)
+                }
+                _ => _ = lifted.insert(format!("`{key}`")),
+            }
         }
     }
-    let shown = |(remark, names): (String, Vec<&str>)| match names.len() == all.len() {
-        true => remark,
-        false => format!("for {}, {remark}", list(&names, "and")),
-    };
-    notes.extend(remarks.into_iter().map(shown));
-    notes
+    if !lifted.is_empty() {
+        plan.notes.push(format!("not enforced: {}", list(&Vec::from_iter(lifted), "and")));
+    }
+    for (key, mut names) in ignored {
+        names.dedup();
+        plan.doubts.push(format!(
+            "`{key}` of {} is ignored (`compose.accept` says that it does not matter)",
+            list(&names, "and")
+        ));
+    }
 }

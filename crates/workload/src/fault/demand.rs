@@ -96,6 +96,6 @@ pub struct AtCall {
 pub enum HowDown {
     /// SIGKILL.
     Kill,
-    /// SIGTERM, followed by SIGKILL if it has not ended after the grace period (2 s).
+    /// SIGTERM, followed by SIGKILL if it has not ended in time.
     Stop,
 }

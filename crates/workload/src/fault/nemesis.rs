@@ -10,6 +10,7 @@ use std::collections::{BTreeMap, BTreeSet, BinaryHeap};
 use std::sync::mpsc::{Receiver, RecvTimeoutError, Sender};
 use std::time::{Duration, Instant};
 
+use histories::history::machine::{MachineEvidence, Seen};
 use histories::history::nemesis::{Edge, Evidence, FaultChange, Link, LinkTotals, Links};
 
 use evidence::{DatagramEvidence, link_failure};
@@ -37,8 +38,9 @@ const STOPPED_WITHIN: Duration = Duration::from_secs(2);
 const REPORTED_WITHIN: Duration = Duration::from_secs(20);
 /// A fault that has been due for this long when the load ends was missed. One that is due later had no time to last anyway.
 const MISSED_AFTER: Duration = Duration::from_millis(250);
-/// How long a node may take to end after SIGTERM before it receives SIGKILL.
-pub const STOP_GRACE: Duration = Duration::from_secs(2);
+/// The pause before a node that has ended by itself is started again, if it is. It doubles each time, as an engine's does.
+const FIRST_RESTART: Duration = Duration::from_millis(100);
+const MOST_DOUBLINGS: u32 = 4;
 
 /// A fault that did not take effect.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -67,6 +69,8 @@ enum Task {
     Turn(usize),
     /// Send SIGKILL if the process has not ended after SIGTERM.
     Escalate(usize, u32),
+    /// Start a node again that has ended by itself.
+    Restart(usize),
     /// Check whether a pause has taken effect.
     LookAgain(usize, u32),
     /// Go on with the operator's work.
@@ -84,8 +88,10 @@ struct NodeUnderFault {
     paused: bool,
     /// A signal to end it has been sent and it has not ended yet.
     ending: Option<HowDown>,
-    /// It ended by itself; only the heal restarts it.
+    /// It ended by itself; only the heal or its policy restarts it.
     crashed: bool,
+    /// How often its policy has.
+    restarts: u32,
     /// Its disk has failed in this life, so that it is started again if it ends by itself.
     disk_failed: bool,
     /// How many writes it had acknowledged when that fault was lifted.
@@ -129,6 +135,7 @@ struct ActiveFault {
     asleep: bool,
     turns: u64,
     links_before: BTreeMap<Link, LinkTotals>,
+    retransmitted_before: BTreeMap<String, u64>,
     /// When its end was first due.
     due: Option<Duration>,
     /// Evidence so far.
@@ -314,6 +321,10 @@ impl<W: World> Nemesis<W> {
             Task::End(fault) => self.end(fault, now),
             Task::Turn(fault) => self.turn(fault, now),
             Task::Escalate(node, pid) => self.escalate(node, pid),
+            Task::Restart(node) => {
+                self.nodes[node].crashed = false;
+                self.apply_demands(now);
+            }
             Task::LookAgain(node, tries) => self.look_again(node, tries, now),
             Task::Work => self.work(now),
         }
@@ -350,7 +361,9 @@ impl<W: World> Nemesis<W> {
         evidence.drawn = self.schedule[fault].drawn.then_some(true);
         // Recorded before it is applied, so that its consequences are not recorded before their cause.
         self.record(fault, Edge::Begin, None, evidence.clone());
-        let state = ActiveFault { links_before, evidence, machines, ..ActiveFault::default() };
+        let retransmitted_before = self.retransmitted(links_before.keys());
+        let state =
+            ActiveFault { links_before, retransmitted_before, evidence, machines, ..ActiveFault::default() };
         self.in_force.insert(fault, state);
         self.note_writes(fault);
         self.apply_demands(now);
@@ -359,6 +372,15 @@ impl<W: World> Nemesis<W> {
                 self.tasks.push(Reverse((now, Task::Turn(fault))));
             }
         }
+    }
+
+    /// How many segments each node has sent again over `links`.
+    fn retransmitted<'a>(&self, links: impl Iterator<Item = &'a Link>) -> BTreeMap<String, u64> {
+        let mut sums = BTreeMap::new();
+        links.for_each(|link| {
+            *sums.entry(link.from.clone()).or_default() += self.world.retransmitted(&link.from, &link.to)
+        });
+        sums
     }
 
     /// Makes the next fault due, if it follows this one, which begins `now`.
@@ -406,6 +428,13 @@ impl<W: World> Nemesis<W> {
         if self.schedule[fault].demands.iter().any(waiting) {
             self.tasks.push(Reverse((now + Duration::from_millis(2), Task::End(fault))));
             return;
+        }
+        for (node, ever) in self.retransmitted(state.links_before.keys()) {
+            let segments = ever - state.retransmitted_before.get(&node).copied().unwrap_or(ever);
+            if let Some(machines) = self.machines.as_mut().filter(|_| segments > 0) {
+                let seen = Seen::Retransmitted { segments };
+                machines.record(&MachineEvidence { of_fault: self.schedule[fault].id, node, seen });
+            }
         }
         let (mut evidence, failing) = self.end_evidence(fault);
         let machines = self.in_force.remove(&fault).map(|state| state.machines).unwrap_or_default();
@@ -495,6 +524,13 @@ impl<W: World> Nemesis<W> {
         let node = &mut self.nodes[at];
         let crashed = !expected && !std::mem::take(&mut node.disk_failed) && !node.awaits_repair;
         (node.alive, node.paused, node.ending, node.crashed) = (false, false, None, crashed);
+        if crashed && !node.is_dismissed && self.world.restarts(name, &exit) {
+            self.tasks.push(Reverse((
+                now + FIRST_RESTART * (1 << node.restarts.min(MOST_DOUBLINGS)),
+                Task::Restart(at),
+            )));
+            node.restarts += 1;
+        }
         let how = exit.how();
         for (fault, state) in &mut self.in_force {
             if self.schedule[*fault].demands.iter().any(|demand| ends(demand, name)) {
@@ -613,7 +649,8 @@ impl<W: World> Nemesis<W> {
             NodeSignal::End(how) => {
                 node.ending = Some(how);
                 if how == HowDown::Stop {
-                    self.tasks.push(Reverse((now + STOP_GRACE, Task::Escalate(at, pid))));
+                    self.tasks
+                        .push(Reverse((now + self.world.stop_within(&node.name), Task::Escalate(at, pid))));
                 }
                 for (fault, state) in &mut self.in_force {
                     if self.schedule[*fault].demands.iter().any(|demand| ends(demand, &node.name)) {

@@ -13,6 +13,9 @@ use super::command::Command;
 use super::files::FileChange;
 use super::{AtCall, HowDown, Impairment, ScheduledFault};
 
+/// How long a node may take to end after SIGTERM before it receives SIGKILL, unless the workload says otherwise.
+pub const STOP_GRACE: Duration = Duration::from_secs(2);
+
 /// A signal to a node's processes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum NodeSignal {
@@ -57,6 +60,18 @@ pub trait World {
     fn apply_links(&mut self) {}
     /// Counters of the link since the start of the run.
     fn link_totals(&self, from: &str, to: &str) -> LinkTotals;
+    /// How many segments of TCP were sent again over it since then, as far as that is seen.
+    fn retransmitted(&self, _from: &str, _to: &str) -> u64 {
+        0
+    }
+    /// How long `node` may take to end after it was asked to stop.
+    fn stop_within(&self, _node: &str) -> Duration {
+        STOP_GRACE
+    }
+    /// Whether `node` is started again if it ends so by itself.
+    fn restarts(&self, _node: &str, _exit: &Exit) -> bool {
+        false
+    }
     /// The leader according to the nodes' latest answers.
     fn leader(&self) -> LeaderStatus;
     /// All nodes that say that they lead, the likeliest first.
@@ -86,6 +101,10 @@ pub trait Machines: Send {
     fn release_syncs(&mut self, node: &str);
     /// Takes from a node that is down what it has not synced, and all else that a reboot ends. The error says why that failed.
     fn lose_power(&mut self, node: &str, torn: Option<u64>) -> Result<Seen, String>;
+    /// A place where the node may have kept data that a power loss does not reach.
+    fn unreached(&self, _node: &str) -> Option<String> {
+        None
+    }
     /// Changes the files of a node that is down; `None`: it has none to which that applies.
     fn change_files(&mut self, node: &str, change: &FileChange, fault: u64) -> Result<Option<Seen>, String>;
     /// Undoes the damage to the files of a node that is down, as far as it has left them alone.

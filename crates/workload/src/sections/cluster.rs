@@ -8,12 +8,13 @@ use regex::Regex;
 use serde_json::json;
 
 use super::{
-    each_node, image, is_plain_name, names_schema, plain_name_schema, provision, size_schema, text_schema,
-    truth_schema,
+    each_node, image, is_plain_name, names_schema, networks, plain_name_schema, provision, size_schema,
+    text_schema, truth_schema, volumes,
 };
 use crate::fault::kinds::duration_schema;
 use crate::fault::target;
-use crate::{ClusterSpec, template};
+use crate::fault::world::STOP_GRACE;
+use crate::{ClusterSpec, Restart, template};
 use cluster::sandbox::Limits;
 use config::units::size;
 use config::{Field, Key, Section, Val, key, list, table_schema};
@@ -22,7 +23,11 @@ use tracer::FileSystem;
 
 /// The most nodes of a cluster: each ordered pair has a proxy.
 pub(crate) const MAX_NODES: usize = 64;
-/// The values of `keep-data`.
+/// The most of `stop-within`. The heal waits a minute for nodes to end.
+pub(crate) const LONGEST_STOP: Duration = Duration::from_secs(50);
+/// The values of `restart`, of `tcp` and of `keep-data`.
+const RESTART: [&str; 3] = ["no", "on-failure", "always"];
+const TCP: [&str; 2] = ["proxied", "packets"];
 const KEEP_DATA: [&str; 2] = ["always", "on-failure"];
 
 pub(crate) const KEYS: &[Key] = &[
@@ -50,14 +55,35 @@ pub(crate) const KEYS: &[Key] = &[
     key(
         "volumes",
         "what is added to the image: `/PLACE` is a folder, `./PATH:/PLACE` a copy for each node, and `NAME:/PLACE` one folder \
-         for all nodes that name it",
-        names_schema,
+         for all nodes that name it; or a table",
+        volumes::schema,
     ),
+    key("read-only", "whether the nodes can write only to their volumes (default false)", truth_schema),
+    key("unset-env", "variables of the image that the nodes do not get", names_schema),
+    key(
+        "networks",
+        "the networks of a node in an image, which is then connected as a container is: it reaches those who share one with \
+         it, by address or name, and nobody reaches its loopback",
+        networks::schema,
+    ),
+    key("publish", "with `networks`: `PORT:TARGET` makes a TCP port one of the gateway, and of a client program's loopback", names_schema),
+    key("extra-hosts", "further lines for /etc/hosts in the image", names_schema),
+    key("stop-signal", "what the main process in the image gets at a stop (default: the image's, or SIGTERM to all processes)", text_schema),
+    key("post-start", "commands in the image that succeed after each start, before the node is ready", image::hooks_schema),
+    key("pre-stop", "commands in the image that run before each `stop-signal`", image::hooks_schema),
+    key(
+        "commands-outside",
+        "if given, the commands of `[[setup]]`, faults and `[members]` run beside an image, with this machine's programs and \
+         with these variables: templates",
+        env_schema,
+    ),
+    key("absent", "with `networks`: names of what was left out. If a node looks one up, a violation is `unknown`", names_schema),
+    key("doubts", "what the nodes lack, in words that follow \"the reason may be that\". With any, a violation is `unknown`", names_schema),
     key("names", "a node's host name, and further names by which the others find it besides its id", names_schema),
     key(
         "only",
-        "a table for each node that differs, by its id, with its own `command`, `env`, `ports`, `after`, `ready`, `names` or \
-         keys of an image",
+        "a table for each node that differs, by its id, with its own `command`, `env`, `ports`, `find-port`, `after`, `ready`, `names`, \
+         `restart`, `stop-within` or keys of an image",
         || each_node::schema(KEYS),
     ),
     key(
@@ -68,7 +94,7 @@ pub(crate) const KEYS: &[Key] = &[
     key(
         "env",
         "environment variables of a node: templates",
-        || json!({ "type": "object", "additionalProperties": { "type": ["string", "number", "boolean"] } }),
+        env_schema,
     ),
     key(
         "port",
@@ -82,8 +108,22 @@ pub(crate) const KEYS: &[Key] = &[
         provision::ports_schema,
     ),
     key(
+        "find-port",
+        "if given, `port` is only a guess: clients use the port that answers their protocol, and these are asked first. A node \
+         without clients is ready when it listens on any. It needs a network for each node",
+        || json!({ "type": "array", "items": { "type": "integer", "minimum": 1, "maximum": 65535 } }),
+    ),
+    key(
+        "tcp",
+        "how TCP goes between nodes. As `packets`, it is hit by `drop`, `duplicate`, `reorder` and `corrupt`; that needs a \
+         network for each node (default: `proxied`)",
+        || json!({ "enum": TCP }),
+    ),
+    key("restart", "when a node that ends by itself is started again before the heal (default: `no`)", || json!({ "enum": RESTART })),
+    key("stop-within", "how long a node may take to end at a stop, before it is killed (default: 2s)", duration_schema),
+    key(
         "after",
-        "the groups and nodes that must be ready before these are first started",
+        "the groups, nodes and jobs that must be ready before these are first started",
         names_schema,
     ),
     key(
@@ -225,6 +265,10 @@ pub(crate) const LIMITS: &[Key] = &[
     key("file", "size of each file that a node writes, \"100MiB\"", size_schema),
     key("disk", "size of a node's directory, \"200MiB\"", size_schema),
 ];
+
+fn env_schema() -> serde_json::Value {
+    json!({ "type": "object", "additionalProperties": { "type": ["string", "number", "boolean"] } })
+}
 
 /// Reads `limits`: the limit of the log in bytes, and the others.
 fn limits(field: &Field<'_>) -> Option<(u64, Limits)> {
@@ -373,7 +417,7 @@ pub(crate) fn cluster(
         Some(text)
     };
     let after = section.field("after").and_then(|field| field.items("groups"));
-    let word = |name, words| section.field(name)?.word(words);
+    let word = |name, words: &[&'static str]| section.field(name)?.word(words);
     let wait = |name| section.field(name)?.duration(Duration::from_millis(100)..=Duration::from_secs(600));
     let count = nodes.as_ref().map_or(MAX_NODES, Vec::len) as u64;
     let quorum = |name| quorum(&section.field(name)?, count, vars);
@@ -387,6 +431,21 @@ pub(crate) fn cluster(
         known.then(|| id.to_owned())
     });
     let (log_limit, limits) = section.field("limits").and_then(|field| limits(&field)).unwrap_or_default();
+    let has_packets = word("tcp", &TCP) == Some("packets");
+    for field in section
+        .field("tcp")
+        .filter(|_| has_packets)
+        .into_iter()
+        .chain(section.field("find-port"))
+        .filter(|_| host_network)
+    {
+        field.fail("cannot be combined with host-network", "expected a network for each node");
+    }
+    let asked = section.field("find-port").and_then(|field| provision::own_ports(&field, None, 65535));
+    let stop_within = section
+        .field("stop-within")
+        .and_then(|field| field.duration(Duration::from_millis(1)..=LONGEST_STOP));
+    let texts = |key| image::texts(section, key).flatten().unwrap_or_default();
     // An error was reported for each `None`. The defaults allow the templates to be validated.
     Some(ClusterSpec {
         uniform: truth("uniform"),
@@ -430,6 +489,19 @@ pub(crate) fn cluster(
         forbid_in_log: section.field("forbid-in-log").and_then(|field| patterns(&field)).unwrap_or_default(),
         limits,
         container,
+        upgraded: BTreeMap::new(),
+        wiring: networks::wiring(section).unwrap_or_default(),
+        asked_ports: asked,
+        has_packets,
+        restart: match word("restart", &RESTART) {
+            Some("always") => Restart::Always,
+            Some("on-failure") => Restart::OnFailure,
+            _ => Restart::No,
+        },
+        stop_within: stop_within.unwrap_or(STOP_GRACE),
+        outside: section.field("commands-outside").and_then(|field| provision::env(&field)),
+        absent: texts("absent"),
+        doubts: texts("doubts"),
         names: section.field("names").and_then(|field| host_names(&field)).unwrap_or_default(),
         each: Vec::new(),
         // Last, so that the other keys are validated too.

@@ -1,11 +1,12 @@
-//! `[cluster.only.ID]`: what differs at one node of the cluster.
+//! `[cluster.only.ID]`: what differs at one node of the cluster or of a group.
 
 use serde_json::{Value as Json, json};
 
 use config::{Entry, Field, Key, Origin, Table, Val, table_schema};
 
 /// The keys of `[cluster]` that a node can have of its own, besides those of an image.
-const OF_A_NODE: [&str; 6] = ["command", "env", "ports", "after", "ready", "names"];
+const OF_A_NODE: [&str; 9] =
+    ["command", "env", "ports", "find-port", "after", "ready", "names", "restart", "stop-within"];
 
 /// `all`: those of `[cluster]`.
 fn keys(all: &[Key]) -> Vec<Key> {

@@ -13,7 +13,11 @@ use crate::{Group, Layout};
 use config::{Field, Key, Section, Table, Val, did_you_mean, key, list, table_schema};
 
 /// The keys of `[cluster]` that concern a node, besides those of an image.
-const OF_NODES: [&str; 15] = [
+const OF_NODES: [&str; 19] = [
+    "only",
+    "find-port",
+    "restart",
+    "stop-within",
     "nodes",
     "command",
     "names",
@@ -53,20 +57,22 @@ pub(crate) fn schema() -> Json {
     json!({ "type": "array", "items": table_schema(&keys(), &["name", "nodes"]) })
 }
 
-/// Gives each group the defaults that it takes from `[cluster]`.
+/// Gives each group and each job the defaults that it takes from `[cluster]`.
 pub(crate) fn fill(root: &mut Table) {
     let of_cluster = root.table("cluster").into_iter().flat_map(|cluster| &cluster.entries);
     let inherited: Vec<_> =
         of_cluster.filter(|entry| INHERITED.contains(&entry.key.as_str())).cloned().collect();
-    let Some(Val::List(groups)) = root.get_mut("group").map(|node| &mut node.val) else { return };
-    for group in groups {
-        let Val::Table(group) = &mut group.val else { continue };
-        for entry in &inherited {
-            if group.get(&entry.key).is_none() {
-                group.entries.push(entry.clone());
+    for list in root.entries.iter_mut().filter(|entry| entry.key == "group" || entry.key == "job") {
+        let Val::List(groups) = &mut list.node.val else { continue };
+        for group in groups {
+            let Val::Table(group) = &mut group.val else { continue };
+            for entry in &inherited {
+                if group.get(&entry.key).is_none() {
+                    group.entries.push(entry.clone());
+                }
             }
+            group.table_mut("limits").into_iter().for_each(|limits| limits.fill(cluster::LIMITS));
         }
-        group.table_mut("limits").into_iter().for_each(|limits| limits.fill(cluster::LIMITS));
     }
 }
 
@@ -138,35 +144,41 @@ pub(crate) fn roster(nodes: &[String], groups: &[Group]) -> Roster {
     roster
 }
 
-/// Reports what is wrong with `after` and with the ports of the nodes in `places`, which `section` declares.
-pub(crate) fn check(section: &Section<'_>, places: &[usize], layout: &Layout<'_>) {
+/// Reports what is wrong with `after` of the nodes or the job `ids`, which `section` declares.
+pub(crate) fn check_order(section: &Section<'_>, ids: &[&String], layout: &Layout<'_>) {
     let roster = layout.roster;
     let groups: Vec<&str> = roster.groups.iter().map(|(name, _)| name.as_str()).collect();
-    let place_of = |node: &String| roster.iter().position(|id| id == node);
+    let all: Vec<&String> = roster.iter().chain(layout.jobs.iter().map(|job| &job.name)).collect();
     for item in section.field("after").and_then(|field| field.items("groups")).unwrap_or_default() {
         let Some(name) = item.text().map(str::to_owned) else { continue };
-        let named = roster.group(&name).unwrap_or(std::slice::from_ref(&name));
-        let mut earlier: Vec<usize> = named.iter().filter_map(place_of).collect();
-        if earlier.is_empty() {
+        let mut earlier: Vec<&String> =
+            roster.group(&name).unwrap_or(std::slice::from_ref(&name)).iter().collect();
+        if !earlier.iter().any(|id| all.contains(id)) {
             let known = if groups.is_empty() {
                 "expected a [[group]] of that name".to_owned()
             } else {
                 format!("the groups are {}", list(&groups, "and"))
             };
-            let names = groups.iter().copied().chain(roster.iter().map(String::as_str));
+            let names = groups.iter().copied().chain(all.iter().map(|id| id.as_str()));
             item.fail(
                 format!("names a group that does not exist: {name:?}"),
                 did_you_mean(&name, names, &known),
             );
         }
-        for _ in 0..roster.len() {
-            let more = earlier.iter().flat_map(|place| layout.earlier(*place)).filter_map(place_of);
-            earlier = histories::sorted(more.chain(earlier.iter().copied()));
+        for _ in 0..all.len() {
+            earlier = histories::sorted(
+                earlier.iter().flat_map(|id| layout.earlier(id)).chain(earlier.iter().copied()),
+            );
         }
-        if earlier.iter().any(|place| places.contains(place)) {
+        if earlier.iter().any(|id| ids.contains(id)) {
             item.fail(format!("waits for {name}, which waits for these nodes"), "expected no circle");
         }
     }
+}
+
+/// Reports what is wrong with `after` and with the ports of the nodes in `places`, which `section` declares.
+pub(crate) fn check(section: &Section<'_>, places: &[usize], layout: &Layout<'_>) {
+    check_order(section, &places.iter().map(|place| &layout.roster[*place]).collect::<Vec<_>>(), layout);
     let Some(field) = section.field("ports") else { return };
     for place in places.iter().copied() {
         let spec = layout.spec_of(place).0;

@@ -2,17 +2,32 @@
 
 use std::path::{Path, PathBuf};
 
+use cluster::Signal;
 use images::{Build, Image, Source};
 use serde_json::{Value as Json, json};
 
-use super::{is_plain_name, text_schema};
-use crate::container::{Container, Content, Volume};
+use super::volumes::{place, split, volumes};
+use super::{names_schema, text_schema};
+use crate::container::{Container, Content, Hook, Volume};
 use crate::template;
 use crate::vars::text_of;
 use config::{Field, Key, Section, Val, key, table_schema};
 
 /// The keys that mean nothing without an image.
-const NEED_AN_IMAGE: [&str; 4] = ["entrypoint", "user", "workdir", "volumes"];
+const NEED_AN_IMAGE: [&str; 12] = [
+    "entrypoint",
+    "user",
+    "workdir",
+    "volumes",
+    "read-only",
+    "unset-env",
+    "networks",
+    "publish",
+    "extra-hosts",
+    "stop-signal",
+    "post-start",
+    "pre-stop",
+];
 
 /// Whether `key` is one of those of an image.
 pub(crate) fn has_key(key: &str) -> bool {
@@ -28,6 +43,16 @@ const BUILD: &[Key] = &[
 
 pub(super) fn build_schema() -> Json {
     json!({ "anyOf": [text_schema(), table_schema(BUILD, &["context"])] })
+}
+
+const HOOK: &[Key] = &[
+    key("command", "its words", names_schema),
+    key("workdir", "the folder in which it starts (default: the node's)", text_schema),
+    key("env", "further variables", || json!({ "type": "object" })),
+];
+
+pub(super) fn hooks_schema() -> Json {
+    json!({ "type": "array", "items": table_schema(HOOK, &["command"]) })
 }
 
 /// `image` or `build`.
@@ -51,9 +76,18 @@ pub(super) fn container(section: &Section<'_>, workload_dir: &Path) -> Option<(C
             return other.refuse(format!("cannot be combined with `{}`", field.path), expected);
         }
     }
-    let source = match section.field("build") {
-        Some(_) => Source::Build(build(&field, workload_dir)?),
-        None => Source::of(field.text()?, workload_dir),
+    of_image(section, &field, workload_dir)
+}
+
+/// As [`container`], with the image that `field` names, which is an `image` or a `build`.
+pub(super) fn of_image(
+    section: &Section<'_>,
+    field: &Field<'_>,
+    workload_dir: &Path,
+) -> Option<(Container, String)> {
+    let source = match field.path.ends_with("build") {
+        true => Source::Build(build(field, workload_dir)?),
+        false => Source::of(field.text()?, workload_dir),
     };
     let (given, volumes) = (texts(section, "entrypoint"), volumes(section, workload_dir));
     let workdir = section.field("workdir").map_or(Some(None), |field| place(&field, field.text()?).map(Some));
@@ -66,9 +100,12 @@ pub(super) fn container(section: &Section<'_>, workload_dir: &Path) -> Option<(C
     let arguments = config.cmd.clone().filter(|_| given.is_none()).unwrap_or_default();
     let entrypoint = given.or_else(|| config.entrypoint.clone()).unwrap_or_default();
     let workdir = workdir.unwrap_or_else(|| Path::new("/").join(config.working_dir.as_deref().unwrap_or("")));
-    let declared =
-        config.volumes().map(|place| Volume { place: Path::new("/").join(place), content: Content::Own });
-    volumes.extend(declared);
+    let declared = config.volumes().map(|place| (Path::new("/").join(place), Content::Own));
+    for (place, content) in declared.chain([("/dev/shm".into(), Content::Memory)]) {
+        if volumes.iter().all(|volume| volume.place != place) {
+            volumes.push(Volume { place, content, is_read_only: false });
+        }
+    }
 
     let user = section.field("user");
     let named = match &user {
@@ -82,10 +119,53 @@ pub(super) fn container(section: &Section<'_>, workload_dir: &Path) -> Option<(C
     let guessed_user = is_root.then(|| user_of_script(&image, words, &workdir)).flatten();
     let user = image
         .user(named.as_ref().or(guessed_user.as_ref()).unwrap_or(&of_image))
-        .map_err(|error| user.unwrap_or(field).fail("names no user", error.what))
+        .map_err(|error| user.as_ref().unwrap_or(field).fail("names no user", error.what))
         .ok()?;
     let command = template::literal(&shell_words::join(arguments));
-    Some((Container { image, entrypoint, user, guessed_user, workdir, volumes }, command))
+    let stop_signal = match section.field("stop-signal") {
+        Some(own) => Some(signal(own.text()?).or_else(|| {
+            own.refuse("names no signal", "expected one such as \"SIGINT\", below the real-time signals")
+        })?),
+        None => config.stop_signal.as_deref().and_then(signal),
+    };
+    let extra_hosts = texts(section, "extra-hosts")?.unwrap_or_default();
+    let container = Container {
+        entrypoint,
+        user,
+        guessed_user,
+        workdir,
+        volumes,
+        is_read_only: section.field("read-only").map_or(Some(false), |field| field.truth())?,
+        unset: texts(section, "unset-env")?.unwrap_or_default(),
+        extra_hosts,
+        stop_signal,
+        post_start: hooks(section, "post-start")?,
+        pre_stop: hooks(section, "pre-stop")?,
+        image,
+    };
+    Some((container, command))
+}
+
+/// By its number or its name, which may lack `SIG`.
+fn signal(text: &str) -> Option<Signal> {
+    let named = || format!("SIG{}", text.to_uppercase().trim_start_matches("SIG")).parse().ok();
+    text.parse::<i32>().map_or_else(|_| named(), |number| Signal::try_from(number).ok())
+}
+
+fn hooks(section: &Section<'_>, key: &str) -> Option<Vec<Hook>> {
+    let hook = |item: &Field<'_>| {
+        let section = item.section(&item.path, HOOK)?;
+        let command = section.required("command", "command = [\"touch\", \"/up\"]")?;
+        let argv = texts(&section, "command")?.filter(|words| !words.is_empty());
+        Some(Hook {
+            argv: argv.or_else(|| command.refuse("is empty", "expected a program and its arguments"))?,
+            workdir: section
+                .field("workdir")
+                .map_or(Some(None), |field| place(&field, field.text()?).map(Some))?,
+            env: section.field("env").map_or(Some(Default::default()), |env| super::provision::env(&env))?,
+        })
+    };
+    section.field(key).map_or(Some(Vec::new()), |field| field.items("tables")?.iter().map(hook).collect())
 }
 
 /// The script may come after a shell, or an init such as `tini --`.
@@ -135,51 +215,6 @@ pub(crate) fn texts(section: &Section<'_>, key: &str) -> Option<Option<Vec<Strin
     field.items("strings")?.iter().map(text).collect::<Option<_>>().map(Some)
 }
 
-fn place(field: &Field<'_>, text: &str) -> Option<PathBuf> {
-    if !text.starts_with('/') || text.contains('\0') {
-        return field.refuse(format!("has the path {text:?}"), "expected an absolute path of the image");
-    }
-    Some(text.into())
-}
-
-/// The source of a volume, if it has one, and its place.
-fn split(volume: &str) -> (Option<&str>, &str) {
-    volume.rfind(":/").map_or((None, volume), |at| (Some(&volume[..at]), &volume[at + 1..]))
-}
-
-fn volumes(section: &Section<'_>, workload_dir: &Path) -> Option<Vec<Volume>> {
-    let Some(field) = section.field("volumes") else { return Some(Vec::new()) };
-    let volume = |item: &Field<'_>| {
-        let (source, target) = split(item.text()?);
-        let place = place(item, target.trim_end_matches(":ro").trim_end_matches(":rw"))?;
-        let content = match source {
-            None => Content::Own,
-            Some(_) if place.file_name().is_none() => {
-                return item.refuse("would cover the whole image", "expected a folder below /");
-            }
-            Some(path) if path.starts_with(['.', '/']) => match workload_dir.join(path).canonicalize() {
-                Ok(path) if path.is_dir() || path.is_file() => Content::Copy(path),
-                _ => {
-                    return item.refuse(
-                        format!("copies {path}, which is no file or folder"),
-                        "expected one that exists",
-                    );
-                }
-            },
-            Some(name) if is_plain_name(name) => Content::Shared(name.to_owned()),
-            Some(other) => {
-                return item.refuse(
-                    format!("begins with {other:?}"),
-                    "expected a name, or a path that begins with . or /",
-                );
-            }
-        };
-        Some(Volume { place, content })
-    };
-    // Collected twice, so that the errors of all are reported.
-    field.items("volumes")?.iter().map(volume).collect::<Vec<_>>().into_iter().collect()
-}
-
 /// Makes the paths of these keys in `table`, and in those of its nodes, readable from anywhere.
 pub(crate) fn anchor(table: &mut toml::Table, workload_dir: &Path) {
     let absolute = |path: &str| {
@@ -189,7 +224,7 @@ pub(crate) fn anchor(table: &mut toml::Table, workload_dir: &Path) {
     for (key, value) in table {
         match (key.as_str(), value) {
             ("image", toml::Value::String(text)) => *text = Source::of(text, workload_dir).to_string(),
-            ("build" | "context", toml::Value::String(text)) => *text = absolute(text),
+            ("build" | "context" | "from", toml::Value::String(text)) => *text = absolute(text),
             ("build", toml::Value::Table(build)) => anchor(build, workload_dir),
             ("only", toml::Value::Table(nodes)) => {
                 let tables = nodes.iter_mut().filter_map(|(_, node)| node.as_table_mut());
@@ -197,6 +232,7 @@ pub(crate) fn anchor(table: &mut toml::Table, workload_dir: &Path) {
             }
             ("volumes", toml::Value::Array(volumes)) => {
                 for volume in volumes {
+                    volume.as_table_mut().into_iter().for_each(|volume| anchor(volume, workload_dir));
                     if let Some((Some(path), place)) = volume.as_str().map(split)
                         && path.starts_with('.')
                     {

@@ -23,17 +23,20 @@ pub(super) mod hints;
 pub(super) mod hosts;
 pub(super) mod image;
 mod inputs;
+pub(super) mod job;
 pub(super) mod load;
 pub(super) mod maelstrom;
 pub(super) mod maintenance;
 pub(super) mod matrix;
 pub(super) mod needs;
+pub(super) mod networks;
 pub(super) mod nodes;
 pub(super) mod program;
 mod provision;
 pub(super) mod setup;
 mod templates;
 pub(super) mod unmet;
+mod volumes;
 pub(super) mod watches;
 
 pub(super) fn text_schema() -> Json {

@@ -10,7 +10,12 @@ use config::{Field, Key, key};
 pub(crate) const KEYS: &[Key] = &[
     key(
         "check",
-        "a line for the shell that fails if something is missing; a template of `[vars]`",
+        "a line for the shell that fails if something is missing where the nodes run; a template of `[vars]`",
+        text_schema,
+    ),
+    key(
+        "client",
+        "the same for this machine, where client programs run. It still applies under `--compose`",
         text_schema,
     ),
     key("install", "the command that installs it, which is shown then", text_schema),
@@ -18,10 +23,16 @@ pub(crate) const KEYS: &[Key] = &[
 
 pub(crate) fn needs(field: &Field<'_>, vars: &BTreeMap<String, String>) -> Option<Needs> {
     let section = field.section("[needs]", KEYS)?;
-    let check = section.required("check", "check = \"type etcd\"");
+    let client = section.field("client");
+    let check = if client.is_some() {
+        section.field("check")
+    } else {
+        section.required("check", "check = \"type etcd\"")
+    };
     let install = section.required("install", "install = \"sudo apt-get install etcd-server\"");
-    let check = check?;
-    let rendered =
-        render_with_vars(check.text()?, vars).map_err(|error| check.fail(error.message, error.hint));
-    Some(Needs { check: rendered.ok()?, install: install?.text()?.to_owned() })
+    let [check, client] = [check, client].map(|line| {
+        let line = line?;
+        render_with_vars(line.text()?, vars).map_err(|error| line.fail(error.message, error.hint)).ok()
+    });
+    Some(Needs { check, client, install: install?.text()?.to_owned() })
 }

@@ -5,13 +5,13 @@ use std::path::Path;
 
 use super::each_node::{self, NodeTable};
 use super::templates::Trial;
-use super::{cluster, group, maintenance, needs, setup};
+use super::{cluster, group, image, job, maintenance, needs, networks, setup};
 use crate::fault::ScheduledFault;
 use crate::fault::roster::Roster;
-use crate::{ClusterSpec, Group, Layout, Needs, SetupStep};
+use crate::{ClusterSpec, Group, Job, Layout, Needs, SetupStep};
 use clients::client::program::JSON_LINES;
 use clients::client::{Protocol, Transport, maelstrom};
-use config::{Section, Table};
+use config::{Field, Section, Table, Val};
 use histories::history::Maintenance;
 
 /// Each part is `None` or empty if a mistake was reported in it.
@@ -19,6 +19,7 @@ use histories::history::Maintenance;
 pub(crate) struct Nodes {
     pub cluster: Option<ClusterSpec>,
     pub groups: Vec<Group>,
+    pub jobs: Vec<Job>,
     /// Known even if the rest of `[cluster]` is wrong, so that faults can be validated.
     pub roster: Option<Roster>,
     pub versions: BTreeMap<String, BTreeMap<String, String>>,
@@ -36,31 +37,69 @@ pub(crate) fn nodes<'a>(
     let ids = cluster::nodes(section);
     let mistakes = top.sink().count();
     let mut cluster = cluster::cluster(section, ids.clone(), workload_dir, vars);
-    let mut tables = Some(Vec::new());
-    if let Some(field) = section.field("only") {
-        // A mistake of the common keys would be told again for each node.
-        let common = root.table("cluster").zip(ids.as_ref()).filter(|_| top.sink().count() == mistakes);
-        tables = common.and_then(|(common, ids)| each_node::tables(&field, (common, cluster::KEYS), ids));
-    }
-    let own = tables.iter().flatten();
-    let own: Vec<Section<'_>> = own
-        .map(|NodeTable { path, at, table }| Section::open(path, table, at, cluster::KEYS, top.sink()))
-        .collect();
-    let each = own.iter().map(|own| cluster::cluster(own, ids.clone(), workload_dir, vars));
-    let each: Option<Vec<ClusterSpec>> = tables.as_ref().and_then(|_| each.collect());
+    // A mistake of the common keys would be told again for each node.
+    let common = root.table("cluster").filter(|_| top.sink().count() == mistakes);
+    let tables = node_tables(section, common.zip(ids.as_deref()));
+    let own = open(tables.as_deref(), top);
+    let each = tables.as_ref().and_then(|_| decode_each(&own, ids.as_deref()?, workload_dir, vars));
     cluster = cluster.zip(each).map(|(cluster, each)| ClusterSpec { each, ..cluster });
     let decoded = match top.field("group").zip(ids.as_ref()) {
         Some((field, ids)) => group::groups(&field, ids, workload_dir, vars),
         None => Some(Vec::new()),
     };
     let (Some(ids), Some(decoded)) = (ids, decoded) else { return Nodes::default() };
-    let (groups, sections): (Vec<Group>, Vec<Section<'a>>) = decoded.into_iter().unzip();
+    let (mut groups, sections): (Vec<Group>, Vec<Section<'a>>) = decoded.into_iter().unzip();
+    let of_group = |(group, section): (&Group, &Section<'_>)| {
+        let items = top.field("group").and_then(|field| field.items("tables")).unwrap_or_default();
+        let common = items.iter().find_map(|item| match &item.node.val {
+            Val::Table(table)
+                if table
+                    .get("name")
+                    .is_some_and(|name| matches!(&name.node.val, Val::Text(name) if *name == group.name)) =>
+            {
+                Some(table)
+            }
+            _ => None,
+        });
+        node_tables(section, common.map(|common| (common, &group.spec.nodes[..])))
+    };
+    let Some(of_groups) = groups.iter().zip(&sections).map(of_group).collect::<Option<Vec<_>>>() else {
+        return Nodes::default();
+    };
+    let of_groups: Vec<_> = of_groups.iter().map(|tables| open(Some(tables), top)).collect();
+    for (group, own) in groups.iter_mut().zip(&of_groups) {
+        let Some(each) = decode_each(own, &group.spec.nodes, workload_dir, vars) else {
+            return Nodes::default();
+        };
+        group.spec.each = each;
+    }
     let mut roster = group::roster(&ids, &groups);
+    let decoded =
+        top.field("job").map_or(Some(Vec::new()), |field| job::jobs(&field, &roster, workload_dir, vars));
+    let Some((jobs, of_jobs)) = decoded.map(|jobs| jobs.into_iter().unzip::<_, _, Vec<Job>, Vec<_>>()) else {
+        return Nodes::default();
+    };
     let versions = top
         .field("versions")
         .zip(vars)
         .map(|(field, vars)| maintenance::versions(&field, vars))
         .unwrap_or_default();
+    for (version, field) in top
+        .field("versions")
+        .zip(vars)
+        .map(|(field, vars)| maintenance::images(&field, vars))
+        .unwrap_or_default()
+    {
+        let Some(cluster) = &mut cluster else { break };
+        match cluster.each.is_empty() {
+            true => upgrade(cluster, section, (&version, &field), workload_dir),
+            false => cluster
+                .each
+                .iter_mut()
+                .zip(&own)
+                .for_each(|(spec, own)| upgrade(spec, own, (&version, &field), workload_dir)),
+        }
+    }
     roster.versions = versions.keys().cloned().collect();
     roster.commands = top.field("commands").map(|field| maintenance::commands(&field)).unwrap_or_default();
     roster.members =
@@ -72,23 +111,42 @@ pub(crate) fn nodes<'a>(
     let needs = top.field("needs").zip(vars).and_then(|(field, vars)| needs::needs(&field, vars));
     let mut steps = None;
     if let Some((cluster, vars)) = cluster.as_ref().zip(vars) {
-        let layout = Layout { cluster, groups: &groups, roster: &roster, vars, versions: &versions, file };
+        let layout = Layout {
+            cluster,
+            groups: &groups,
+            jobs: &jobs,
+            roster: &roster,
+            vars,
+            versions: &versions,
+            file,
+        };
         let has_client_program = root.table("client").is_some_and(|client| {
             client.get("command").is_some()
                 || client.get("protocol").is_some_and(|entry| super::client::is_library(&entry.node.val))
         });
         let is_installed = top.field("needs").is_none() && cluster.offer().has(checks::Capability::Folders);
         let trial = Trial { layout, root, is_installed, has_client_program };
-        let places =
-            |spec: &ClusterSpec| (0..roster.len()).filter(|at| spec.nodes.contains(&roster[*at])).collect();
-        let declared = [section].into_iter().chain(&sections).zip(layout.specs().map(places));
-        let one_by_one = own.iter().enumerate().map(|(place, section)| (section, vec![place]));
-        for (section, places) in one_by_one.chain(declared.skip(usize::from(!own.is_empty()))) {
-            trial.nodes(section, &places);
-            group::check(section, &places, &layout);
+        let tables = [(section, &own)].into_iter().chain(sections.iter().zip(&of_groups));
+        for ((section, own), spec) in tables.zip(layout.specs()) {
+            let places: Vec<usize> =
+                (0..roster.len()).filter(|at| spec.nodes.contains(&roster[*at])).collect();
+            let together = own.is_empty().then_some((section, &places[..]));
+            for (section, places) in own.iter().zip(places.chunks(1)).chain(together) {
+                trial.nodes(section, places);
+                group::check(section, places, &layout);
+            }
+        }
+        for (job, section) in jobs.iter().zip(&of_jobs) {
+            trial.job(section, job);
+            group::check_order(section, &[&job.name], &layout);
+        }
+        if let Some(why) = networks::conflict(&layout) {
+            section.fail(why, "expected `networks` that fit together", None);
         }
         trial.commands(top);
-        steps = top.field("setup").and_then(|field| setup::setup(&field, &layout, trial.is_installed));
+        steps = top
+            .field("setup")
+            .and_then(|field| setup::setup(&field, &layout, trial.is_installed && cluster.outside.is_none()));
         let needs_networks = !groups.is_empty() || layout.of_nodes().any(|spec| !spec.fixed_ports.is_empty());
         if let Some(field) = section.field("host-network").filter(|_| cluster.host_network && needs_networks)
         {
@@ -104,7 +162,58 @@ pub(crate) fn nodes<'a>(
             field.fail("is a spare", "expected a member");
         }
     }
-    Nodes { cluster, groups, roster: Some(roster), versions, needs, setup: steps.unwrap_or_default() }
+    Nodes { cluster, groups, jobs, roster: Some(roster), versions, needs, setup: steps.unwrap_or_default() }
+}
+
+/// The table of each node that `section` declares, if it has `only`. `common`: its table and its nodes, if they have no mistake.
+fn node_tables(section: &Section<'_>, common: Option<(&Table, &[String])>) -> Option<Vec<NodeTable>> {
+    let Some(field) = section.field("only") else { return Some(Vec::new()) };
+    let (table, ids) = common?;
+    let mut table = table.clone();
+    table.entries.retain(|entry| cluster::KEYS.iter().any(|key| key.name == entry.key));
+    each_node::tables(&field, (&table, cluster::KEYS), ids)
+}
+
+fn open<'a>(tables: Option<&'a [NodeTable]>, top: &Section<'a>) -> Vec<Section<'a>> {
+    let section = |NodeTable { path, at, table }: &'a NodeTable| {
+        Section::open(path, table, at, cluster::KEYS, top.sink())
+    };
+    tables.into_iter().flatten().map(section).collect()
+}
+
+fn decode_each(
+    own: &[Section<'_>],
+    ids: &[String],
+    workload_dir: &Path,
+    vars: Option<&BTreeMap<String, String>>,
+) -> Option<Vec<ClusterSpec>> {
+    own.iter().map(|own| cluster::cluster(own, Some(ids.to_vec()), workload_dir, vars)).collect()
+}
+
+/// Gives the nodes of `section` the image that `field` names for a version.
+fn upgrade(
+    spec: &mut ClusterSpec,
+    section: &Section<'_>,
+    (version, field): (&str, &Field<'_>),
+    workload_dir: &Path,
+) {
+    let Some(first) = &spec.container else {
+        return field.fail(
+            "is for nodes in an image",
+            "expected `image` or `build` in [cluster], or a variable of that name in [vars]",
+        );
+    };
+    let Some((new, command)) = image::of_image(section, field, workload_dir) else { return };
+    if (new.user.uid, new.user.gid, &new.workdir, new.image.owner)
+        != (first.user.uid, first.user.gid, &first.workdir, first.image.owner)
+    {
+        return field.fail(
+            "has another user or working directory than the first image",
+            "expected the same; `user` and `workdir` in [cluster] set them",
+        );
+    }
+    let command = if section.field("command").is_some() { spec.command.clone() } else { command };
+    spec.upgraded.insert(version.to_owned(), (new, command));
 }
 
 /// Reports groups and members where the clients' protocol knows only a fixed list of equal nodes.

@@ -2,8 +2,8 @@
 
 use std::collections::BTreeMap;
 
-use crate::render::{check_command, check_program, render_command, render_with};
-use crate::{Layout, Situation};
+use crate::render::{check_command, check_program, render_command, render_job, render_with};
+use crate::{Job, Layout, Situation};
 use config::{Entry, Field, Node, Section, Table, Val};
 
 /// What the templates are rendered with.
@@ -29,8 +29,8 @@ impl<'a> Trial<'a> {
             let facts = layout.example_facts(place);
             match render_with(layout, place, &facts, now) {
                 Ok(node) => {
-                    if self.is_installed
-                        && let Err(error) = check_command(layout, (place, &facts), &node)
+                    if (self.is_installed || node.image.is_some())
+                        && let Err(error) = check_command(layout, (place, &facts), (&node, now))
                     {
                         let culprit = self.variable_with(&command, now, &error.word).unwrap_or(command);
                         return culprit.fail_to_run(error.word, error.message, error.hint);
@@ -42,11 +42,36 @@ impl<'a> Trial<'a> {
                             error.key.strip_prefix("cluster.")?.strip_prefix(table)?.strip_prefix('.')?;
                         section.field(table).and_then(|field| entry_field(&field, name))
                     };
-                    return error.error.report(&part("env").or_else(|| part("files")).unwrap_or(command));
+                    return error.error.report(
+                        &["env", "files", "commands-outside"].into_iter().find_map(part).unwrap_or(command),
+                    );
                 }
             }
         }
         section.field("ready").iter().for_each(|ready| self.command(ready, places[0], None));
+    }
+
+    pub fn job(&self, section: &Section<'a>, job: &Job) {
+        let Some((command, container)) = section
+            .field("command")
+            .or_else(|| super::image::field(section))
+            .zip(job.spec.container.as_ref())
+        else {
+            return;
+        };
+        match render_job(job, self.layout.vars) {
+            Ok((rendered, _)) => {
+                if let Err(error) =
+                    container.find(&rendered.argv[0], rendered.env.get("PATH"), "/none".as_ref())
+                {
+                    command.fail_to_run(error.word, error.message, error.hint);
+                }
+            }
+            Err(error) => command.fail(
+                format!("or `{}` {}", error.key.replace("cluster.", "job."), error.error.message),
+                error.error.hint,
+            ),
+        }
     }
 
     /// The commands of `[members]`, of `[commands]` and of `run` faults.
@@ -102,6 +127,7 @@ impl<'a> Trial<'a> {
             Err(error) => return error.report(field),
         };
         if self.is_installed
+            && layout.cluster.outside.is_none()
             && let Err(error) = check_program(layout, place, &argv[0])
         {
             field.fail_to_run(error.word, error.message, error.hint);

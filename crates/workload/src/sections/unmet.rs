@@ -10,7 +10,8 @@ use config::{Field, Problem, Section, Table, Val};
 use loads::{OpSpec, Replica, Shape};
 
 /// Tables and keys by their paths, with what each needs.
-pub const OF_KEYS: [(&str, Capability); 5] = [
+pub const OF_KEYS: [(&str, Capability); 6] = [
+    ("job", Sandbox),
     ("group", Processes),
     ("members", Processes),
     ("cluster.forbid-in-log", Processes),
@@ -21,10 +22,12 @@ pub const OF_KEYS: [(&str, Capability); 5] = [
 type IsUsed = fn(&ClusterSpec) -> bool;
 
 /// The same for the keys that a group or a single node may have too.
-pub const OF_NODES: [(&str, Capability, IsUsed); 4] = [
+pub const OF_NODES: [(&str, Capability, IsUsed); 6] = [
     ("cwd", Folders, |spec| spec.cwd.is_some()),
     ("image", Sandbox, |spec| spec.container.is_some()),
     ("names", Sandbox, |spec| !spec.names.is_empty()),
+    ("find-port", Sandbox, |spec| spec.asked_ports.is_some()),
+    ("tcp", Sandbox, |spec| spec.has_packets),
     ("limits", Sandbox, |spec| !spec.limits.is_empty()),
 ];
 

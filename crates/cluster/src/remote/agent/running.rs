@@ -190,7 +190,7 @@ fn live(
     };
     let ((stdin, mut input), (err, stderr)) = (io::pipe().map_err(failed)?, io::pipe().map_err(failed)?);
     std::thread::spawn(move || has_input && typed.iter().all(|bytes| input.write_all(&bytes).is_ok()));
-    cluster.invoke_as(&name, argv, env)?;
+    cluster.invoke_as(&name, argv, env, &[])?;
     let pid = cluster.start_with(&name, [Some(stdin.into()), Some(stdout), Some(stderr.into())])?;
     tell(&Report::Started(name.clone(), Ok(pid)), &[]);
 

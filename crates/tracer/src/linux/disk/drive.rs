@@ -145,7 +145,7 @@ pub(in crate::linux) struct Drive {
 }
 
 impl Drive {
-    pub(in crate::linux) fn new(untouched: Vec<PathBuf>) -> Self {
+    pub(in crate::linux) fn new(untouched: crate::Untouched) -> Self {
         let mut limit = libc::rlimit { rlim_cur: 0, rlim_max: 0 };
         // SAFETY: `limit` outlives the call.
         unsafe { libc::getrlimit(libc::RLIMIT_NOFILE, &raw mut limit) };

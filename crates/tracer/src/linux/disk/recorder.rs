@@ -98,7 +98,7 @@ pub(in crate::linux) struct Recorder {
 }
 
 impl Recorder {
-    pub(in crate::linux) fn new(untouched: Vec<PathBuf>, taping: Taping) -> io::Result<Self> {
+    pub(in crate::linux) fn new(untouched: crate::Untouched, taping: Taping) -> io::Result<Self> {
         Ok(Self {
             view: View::new(untouched),
             mirror: Mirror::new(taping.root, &taping.files)?,

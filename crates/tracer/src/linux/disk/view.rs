@@ -12,6 +12,7 @@ use std::path::{Path, PathBuf};
 use libc::c_int;
 
 use super::calls::{Name, Write};
+use crate::Untouched;
 use crate::linux::system::{checked, descriptor};
 use crate::linux::tracee::Tid;
 
@@ -140,14 +141,16 @@ impl Place {
 }
 
 pub(super) struct View {
-    untouched: Vec<PathBuf>,
+    untouched: Untouched,
 }
 
 impl View {
-    pub(super) fn new(untouched: Vec<PathBuf>) -> Self {
+    pub(super) fn new(mut untouched: Untouched) -> Self {
         // The kernel reports paths without symbolic links.
-        let resolved: Vec<PathBuf> = untouched.iter().filter_map(|path| path.canonicalize().ok()).collect();
-        Self { untouched: [untouched, resolved].concat() }
+        let resolved: Vec<PathBuf> =
+            untouched.folders.iter().filter_map(|path| path.canonicalize().ok()).collect();
+        untouched.folders.extend(resolved);
+        Self { untouched }
     }
 
     /// The path of an open file, if it is subject to faults.
@@ -164,7 +167,7 @@ impl View {
         let is_device =
             path.starts_with("/dev") && !path.parent().is_some_and(|up| up.starts_with(SHARED_MEMORY));
         let is_nameless = !path.is_absolute() || bytes.starts_with(b"/memfd:") || bytes.starts_with(b"/SYSV");
-        if is_device || is_nameless || self.untouched.iter().any(|folder| path.starts_with(folder)) {
+        if is_device || is_nameless || self.untouched.has(path) {
             Medium::Other
         } else if path.parent() == Some(Path::new(SHARED_MEMORY)) {
             Medium::Memory

@@ -8,7 +8,7 @@ use checks::Capability;
 
 pub(super) static STOP: FaultKind = FaultKind {
     name: "stop",
-    about: "SIGTERM (SIGKILL after 2 s) to the node's process group; it is started again when `for` has passed.",
+    about: "SIGTERM (SIGKILL after `stop-within`) to the node's process group; it is started again when `for` has passed.",
     needs: &[Capability::Processes],
     decode: |field, nodes| Target::decode(field, nodes).map(fault),
     schema: Target::schema,

@@ -75,9 +75,10 @@ impl DatagramEvidence {
         const CERTAIN: f64 = 21.0;
         match self {
             DatagramEvidence { f: "", .. } => None,
-            _ if self.met_none() => {
-                Some("no datagram ever crossed its links; it does nothing to TCP".to_owned())
-            }
+            _ if self.met_none() => Some(
+                "no datagram ever crossed its links; it hits TCP only with `tcp = \"packets\"` in [cluster]"
+                    .to_owned(),
+            ),
             DatagramEvidence { f, affected: 0, expected, meanwhile, .. } if *expected > CERTAIN => {
                 Some(format!("of {meanwhile} datagrams that crossed its links none was {f}"))
             }
@@ -103,7 +104,8 @@ mod tests {
         let datagrams = DatagramTotals { delivered: 300, ..DatagramTotals::default() };
         let some = LinkTotals { datagrams, ..none };
         let (drop, rare) = (Impairment::Drop { share: 0.1 }, Impairment::Drop { share: 0.001 });
-        let never = "no datagram ever crossed its links; it does nothing to TCP";
+        let never =
+            "no datagram ever crossed its links; it hits TCP only with `tcp = \"packets\"` in [cluster]";
         assert_eq!(failure(drop, none, none).as_deref(), Some(never));
         let spared = "of 300 datagrams that crossed its links none was dropped";
         assert_eq!(failure(drop, none, some).as_deref(), Some(spared));

@@ -176,7 +176,9 @@ impl<W: World> Nemesis<W> {
                     if let Seen::Wipe { files, .. } = seen {
                         *state.files_lost.get_or_insert(0) += files;
                     }
-                    for seen in std::iter::once(seen).chain(interrupted) {
+                    let unreached = matches!(seen, Seen::PowerLoss { .. }).then(|| machines.unreached(node));
+                    let unreached = unreached.flatten().map(|place| Seen::Unreached { place });
+                    for seen in std::iter::once(seen).chain(interrupted).chain(unreached) {
                         machines.record(&MachineEvidence {
                             of_fault: scheduled.id,
                             node: node.clone(),

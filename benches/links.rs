@@ -4,6 +4,8 @@
 //! kind; for datagrams, a loop of `recv_from` and `send_to` each way. Rounds alternate between the two, as machine load
 //! varies; the median ratio counts.
 //!
+//! `relay` compares a declared port, which has a proxy, with an undeclared one between the same two machines. It needs root.
+//!
 //! `guard` measures the cost of intercepting each addressed datagram that a node sends: this program sends to itself,
 //! alternately as a node and as a plain process. Datagrams of a connected socket have no address and should cost nothing.
 
@@ -73,6 +75,10 @@ fn main() {
         if wanted(name) {
             compare(name, unit, measure, &ways_of_datagrams, &plan);
         }
+    }
+    #[cfg(target_os = "linux")]
+    if wanted("relay") {
+        relay(&plan);
     }
     if wanted("guard") {
         guard(plan.rounds.div_ceil(2));
@@ -249,6 +255,47 @@ fn compare(name: &str, unit: &str, measure: Measure, ways: &Ways, plan: &Plan) {
     println!(
         "{name:26} {direct:9.2} {bare:9.2} {link:9.2} {unit:5}  {ratio:.2} ({least:.2} to {most:.2}), {effort:.2} per CPU second"
     );
+}
+
+#[cfg(target_os = "linux")]
+fn relay(plan: &Plan) {
+    use harness::network::machine::{self, Wiring};
+    const PORTS: [u16; 2] = [8000, 9000];
+    let Ok(machines) = machine::build(vec![Wiring::default(); 2]) else {
+        return println!("relay: not measured without root");
+    };
+    let server = runtime(1, "server");
+    for port in PORTS {
+        let listener = machines[1]
+            .inside
+            .run(|| std::net::TcpListener::bind((Ipv4Addr::UNSPECIFIED, port)))
+            .expect("a port");
+        listener.set_nonblocking(true).expect("a socket");
+        server.block_on(async { serve(TcpListener::from_std(listener).expect("a runtime")) });
+    }
+    let nodes = ["A", "B"].map(|id| Endpoint { id: id.into(), ports: vec![PORTS[0]] });
+    let _network =
+        Network::start(&nodes, &Options { machines: Some(machines.clone()), ..Options::default() })
+            .expect("the links");
+    let measures: [(&str, &str, Measure); 3] = [
+        ("bulk, 1 stream", "GB/s", |to, plan| bulk(to, 1, plan)),
+        ("requests, 1 connection", "k/s", |to, plan| requests(to, 1, plan)),
+        ("requests, 50 connections", "k/s", |to, plan| requests(to, 50, plan)),
+    ];
+    println!("\n{:26} {:>9} {:>9}        relay/proxy", "between machines", "proxy", "relay");
+    for (name, unit, measure) in measures {
+        // Threads stay in the network in which they are started.
+        let rate = |port| {
+            machines[0]
+                .inside
+                .run(|| Ok(measure((machines[1].address, port).into(), plan).rate()))
+                .expect("a network")
+        };
+        let rounds: Vec<[f64; 2]> = (0..plan.rounds).map(|_| PORTS.map(rate)).collect();
+        let [proxy, relay] = [0, 1].map(|way| median(rounds.iter().map(|round| round[way]).collect()));
+        let ratio = median(rounds.iter().map(|[proxy, relay]| relay / proxy).collect());
+        println!("{name:26} {proxy:9.2} {relay:9.2} {unit:5}  {ratio:.2}");
+    }
 }
 
 fn median(mut values: Vec<f64>) -> f64 {

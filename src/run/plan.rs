@@ -222,6 +222,9 @@ impl ClusterPlan {
             return Some("nodes on one host have private files, unless there is `cluster.shared`");
         }
         let container = process.container.as_ref()?;
+        if place >= self.with_clients && self.nodes[place].asked_ports.is_some() {
+            return Some("if it is a service that may end, or need not listen, name it in `compose.jobs`");
+        }
         (container.user.uid == 0 && !container.entrypoint.is_empty()).then_some(
             "a node in an image keeps one user, here root: if its entry point changes to another, start it as that one with \
              --set cluster.user=NAME",

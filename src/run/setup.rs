@@ -134,6 +134,8 @@ pub fn system(workload: &Workload, options: &Options, folder: &Folder) -> Result
 fn abandon(system: System) -> Result<(), SetupError> {
     system.shared.assertions.remove();
     system.shared.cluster.shutdown().map_err(SetupError::harness)?;
+    // A thread may hold the links for a moment longer, and the next start needs their ports.
+    system.shared.network.close();
     system.shared.machines.clear().map_err(SetupError::Folder)
 }
 

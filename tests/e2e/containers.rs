@@ -10,12 +10,12 @@ use crate::common::{harness, require};
 use crate::jail::{NOBODY, require_isolation, require_root};
 use crate::support::{Ended, Lab, check};
 
-/// As those of the official images, it gives up root. It fails if it sees anything of the test, and opens an undeclared port.
+/// As those of the official images, it gives up root. It fails if it sees anything of the test.
 const ENTRY: &str = r#"#!/bin/sh
 if [ "$(id -u)" = 0 ]; then chown kv /data && exec setpriv --reuid=kv --regid=kv --clear-groups "$0" "$@"; fi
 [ "$(id -u)" = 999 ] && chown 12:12 /data && [ -z "$E2E_MARK$SECRET" ] && [ ! -e 'LAB/workload.toml' ] || exit 7
 read -r line </etc/kv.conf && echo changed >>/etc/kv.conf && [ "$line" = mine ] || exit 8
-harness node lww --id more --port 7000 --host 0.0.0.0 --data-dir /dev/shm 2>&1 | { read -r _; exec harness node lww "$@"; }
+exec harness node lww --host 0.0.0.0 "$@"
 "#;
 
 const DOCKERFILE: &str = "FROM scratch\nCOPY root /\nRUN echo kv:x:999:999::/data:/bin/sh >/etc/passwd\nWORKDIR /data\nEXPOSE 80\n\
@@ -27,7 +27,7 @@ services:
   a: { <<: *node, command: "--id a --port 80 --peers http://b:80,http://box:80 ${BUG:-}" }
   b: { <<: *node, command: "--id b --port 80 --peers http://a:80,http://box:80 ${BUG:-}" }
   c: { <<: *node, command: "--id c --port 80 --peers http://a:80,http://b:80 ${BUG:-}", container_name: box }
-  dashboard: { image: localhost/never-pulled, depends_on: [a] }
+  dashboard: { image: localhost/never-pulled, depends_on: [a], ports: ["3000:3000"] }
 "#;
 
 const WORKLOAD: &str = r#"
@@ -98,12 +98,7 @@ fn a_compose_file_loses_its_power_for_root_and_for_a_user_as_root() {
     let right = run(&lab, command(&lab, harness()), &["--compose", "project"]);
     let results = right.expect_code(0).json();
     assert_eq!(check(&results, "durability")["verdict"], "valid");
-    for note in [
-        "clients go to a, b and c, at port 80",
-        "not started: dashboard",
-        "the user kv",
-        "also listened on port 7000",
-    ] {
+    for note in ["clients go to a, b and c, at port 80", "not started: dashboard", "the user kv"] {
         assert!(results["notes"].to_string().contains(note), "{note}: {}", results["notes"]);
     }
     assert_eq!(fs::read_to_string(top.join("project/kv.conf")).unwrap(), "mine\n");

@@ -161,5 +161,8 @@ fn a_fault_on_datagrams_has_no_effect_on_tcp() {
     ended.expect_code(4);
     let fault = &ended.json()["faults"][0];
     assert_eq!(fault["took_effect"], false);
-    assert_eq!(fault["evidence"]["why_not"], "no datagram ever crossed its links; it does nothing to TCP");
+    assert_eq!(
+        fault["evidence"]["why_not"],
+        "no datagram ever crossed its links; it hits TCP only with `tcp = \"packets\"` in [cluster]"
+    );
 }

@@ -32,6 +32,16 @@ fn quorum_reads_are_linearizable() {
 
 #[test]
 #[ignore = "slow tier: needs etcd"]
+fn lost_packets_of_tcp_are_sent_again() {
+    let sets = ["cluster.tcp=packets", "fault=[{ at = '1s', for = '6s', drop = 0.05 }]", "load.duration=8s"];
+    let results = run("etcd-packets", &sets.map(|set| format!("--set={set}"))).expect_code(0).json();
+    assert_eq!(check(&results, "linearizability")["verdict"], "valid", "{results:#}");
+    let evidence = results["faults"][0].to_string();
+    assert!(evidence.contains("retransmitted") && evidence.contains("dropped"), "{evidence}");
+}
+
+#[test]
+#[ignore = "slow tier: needs etcd"]
 fn local_reads_are_not_linearizable() {
     let protocol = Path::new(env!("CARGO_MANIFEST_DIR")).join("workloads/protocols/etcd-local.toml");
     let protocol = ["--set".to_owned(), format!("client.protocol={}", protocol.display())];

@@ -6,7 +6,7 @@ from dataclasses import dataclass
 from pathlib import Path
 from random import Random
 
-from backends import on_a_host
+from backends import PORT, in_compose, on_a_host
 from over_grpc import PROTO
 from plan import Plan, ms, python
 from wire import Json
@@ -173,6 +173,8 @@ def from_heal(plan: Plan) -> None:
 
 
 BAD_VERSIONS = "mute-version dead-version"
+# Only nodes that have networks of their own, in real time, can have these.
+OF_FRAMES = "packets undeclared-port"
 LAST_COPY = "wipe-last-copy corrupt-last-copy"
 CLIENT = {"client.command": python("programs.py", "client")}
 CUSTOM = {
@@ -218,6 +220,8 @@ OPTIONS = [
     Feature("slow-answers", 0.15, lambda p: p.store.update(answer_s=0.04)),
     Feature("refuses-a-while", 0.15, lambda p: p.store.update(busy_s=[begin := p.rng.uniform(0.6, 2), begin + 0.5])),
     Feature("warms-up", 0.15, lambda p: p.store.update(warm_up_s=0.8)),
+    Feature("packets", 0.15, sets({"cluster.tcp": "packets"}), unless="single"),
+    Feature("undeclared-port", 0.1, lambda p: p.store.update(peer_port=40000), unless="single"),
 ]
 # They come in any order. The holder never leaves, and loses files only if no other node has a copy.
 FAULTS = [
@@ -225,6 +229,10 @@ FAULTS = [
     Feature("pause", 0.15, lambda p: p.fault("pause", p.node(), 0.3, 0.1)),
     Feature("partition", 0.2, lambda p: p.fault("partition", {"isolate": p.node()}, 0.4, 0.1), unless="single"),
     Feature("delay", 0.15, lambda p: p.fault("delay", "50ms", 0.4, 0.1), unless="single"),
+    Feature("corrupt", 0.2, lambda p: p.fault("corrupt", 0.05, 0.4, 0.1), needs="packets"),
+    Feature("drop", 0.5, lambda p: p.fault("drop", 0.05, 0.6, 0.1), needs="packets"),
+    Feature("duplicate", 0.3, lambda p: p.fault("duplicate", 0.2, 0.4, 0.1), needs="packets"),
+    Feature("reorder", 0.3, lambda p: p.fault("reorder", 0.2, 0.4, 0.1), needs="packets"),
     Feature("power-loss", 0.15, lambda p: p.fault("power-loss", p.rng.choice([p.nodes, p.nodes[0]]), 0.2)),
     Feature("wipe", 0.12, lambda p: p.fault("wipe", "B", then_s=REFILL_S), needs="replicas"),
     Feature("corrupt-file", 0.12, lambda p: damage(p, "B"), needs="replicas"),
@@ -264,10 +272,16 @@ MOMENTS = [
 OF_PROCESSES = " ".join(fault.name for fault in FAULTS if fault.name != "command") + " right-down-until-heal read-only from-restart"
 BACKENDS = [
     Feature("local", 0.5, lambda p: None),
-    Feature("simulated", 0.5, lambda p: None),
+    Feature("simulated", 0.5, lambda p: None, unless=OF_FRAMES),
     # The packets of nodes on one host cannot be told apart.
-    Feature("host", 0.4, on_a_host, unless="partition delay chaos corrupt-file corrupt-last-copy"),
-    Feature("external", 3, lambda p: None, unless=f"{OF_PROCESSES} fronts convergence unique-ids exits-once"),
+    Feature("host", 0.4, on_a_host, unless=f"{OF_FRAMES} partition delay chaos corrupt-file corrupt-last-copy"),
+    Feature("external", 3, lambda p: None, unless=f"{OF_PROCESSES} {OF_FRAMES} fronts convergence unique-ids exits-once"),
+    Feature("compose", 0.3, in_compose),
+]
+# `project` in backends.py gives them their meaning.
+OF_COMPOSE = [
+    Feature("no-declared-port", 0.3, sets({"compose.port": PORT})),
+    *(Feature(name, 0.3, lambda p: None) for name in ("fixed-address", "job", "named-volume", "tmpfs", "stop-signal")),
 ]
 
 
@@ -294,12 +308,16 @@ def draw(seed: int, folder: Path, simulate: bool = False) -> Plan:
 
     for table in (SHAPES, LOADS, CLIENTS):
         one_of(table)
+    ruled_out = OF_FRAMES.split() if simulate else []
     for feature in OPTIONS + plan.rng.sample(FAULTS, len(FAULTS)):
-        if plan.rng.random() < feature.chance and feature.fits(plan) and plan.clock_s < 2.5:
+        if plan.rng.random() < feature.chance and feature.fits(plan) and plan.clock_s < 2.5 and feature.name not in ruled_out:
             feature.switch_on(plan)
     one_of(FLAWS)
     if plan.store["flaw"] and not plan.has(f"{BAD_VERSIONS} read-only"):
         one_of(MOMENTS)
     one_of([backend for backend in BACKENDS if backend.name == "simulated" or not simulate])
+    for feature in OF_COMPOSE if plan.has("compose") else []:
+        if plan.rng.random() < feature.chance:
+            feature.switch_on(plan)
     plan.workload["load.duration"] = ms(plan.duration_s())
     return plan

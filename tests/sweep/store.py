@@ -130,16 +130,24 @@ class Node:
             except (ConnectionError, json.JSONDecodeError):
                 pass
 
+    def accept(self, listener: socket.socket) -> None:
+        while True:
+            threading.Thread(target=self.serve, args=(listener.accept()[0],), daemon=True).start()
+
 
 def main() -> None:
     path, name, version, port, holder_host, holder_port = sys.argv[1:]
     with open(path) as file:
-        node = Node(json.load(file), name, version, (holder_host, int(holder_port)))
+        settings = json.load(file)
+    # With this setting, the holder has a second port for the other nodes, of which the harness is not told.
+    peer_port = settings.get("peer_port")
+    node = Node(settings, name, version, (holder_host, peer_port or int(holder_port)))
+    if peer_port and node.role == "holder":
+        threading.Thread(target=node.accept, args=(socket.create_server(("", peer_port)),), daemon=True).start()
     listener = socket.create_server(("", int(port)))
     threading.Thread(target=node.replicate, daemon=True).start()
     threading.Thread(target=node.forget_unasked, daemon=True).start()
-    while True:
-        threading.Thread(target=node.serve, args=(listener.accept()[0],), daemon=True).start()
+    node.accept(listener)
 
 
 if __name__ == "__main__":

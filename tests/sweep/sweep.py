@@ -19,6 +19,7 @@ from pathlib import Path
 from backends import SSH, running
 from expect import Store, classify
 from features import draw
+from image import make_store
 from plan import Plan, toml
 
 VERDICTS = {0: "valid", 1: "invalid", 3: "unknown", 4: "unknown"}
@@ -146,6 +147,7 @@ def main() -> int:
     pool = ThreadPoolExecutor(args.jobs)
     keep = bool(args.keep)
     try:
+        make_store(root)
         for run in pool.map(lambda seed: None if STOPPING.is_set() else perform(binary, seed, root, keep, args.simulate), args.seeds):
             if run is None or STOPPING.is_set():
                 summarize(runs)

@@ -5,7 +5,9 @@ use std::collections::BTreeMap;
 use std::fs;
 use std::path::{Path, PathBuf};
 
-use harness::workload::{Content, NodeFacts, Overrides, PeerFacts, RenderedNode, Workload, render_node};
+use harness::workload::{
+    Content, Initial, NodeFacts, Overrides, PeerFacts, RenderedNode, Workload, render_node,
+};
 use serde_json::{Value as Json, json};
 
 struct Project(tempfile::TempDir);
@@ -73,6 +75,12 @@ fn ports(workload: &Workload, place: usize) -> Vec<u16> {
     [first].into_iter().chain(further).collect()
 }
 
+/// What the others call the node in `place`, without the names that end in that of the network.
+fn names(workload: &Workload, place: usize) -> Vec<&str> {
+    let all = workload.layout().spec_of(place).0.wiring.attachments[0].names.iter();
+    all.map(String::as_str).filter(|name| !name.contains('.')).collect()
+}
+
 #[test]
 fn each_service_keeps_its_own_command_variables_names_and_ports() {
     let services = json!({
@@ -91,10 +99,10 @@ fn each_service_keeps_its_own_command_variables_names_and_ports() {
     assert_eq!(variable("ROLE"), [None, None, Some("last")]);
     assert_eq!(variable("UNSET"), [None; 3]);
     assert_eq!(variable("HOSTNAME"), [Some("n1"), Some("two"), Some("n10")]);
-    assert_eq!(workload.layout().spec_of(1).0.names, ["two", "n2", "box"]);
+    assert_eq!(names(&workload, 1), ["box", "n2", "two"]);
     assert_eq!(
         [0, 1, 2].map(|place| ports(&workload, place)),
-        [vec![80], vec![81, 80, 9002], vec![80, 7000]]
+        [vec![80], vec![81, 80, 9002], vec![7000, 80]]
     );
 }
 
@@ -127,17 +135,17 @@ fn only_the_store_gets_clients_and_only_what_it_may_need_is_started() {
     let services = json!({
         "kv": node,
         "registry": { "image": "other", "healthcheck": { "test": ["CMD-SHELL", "test -e /up"] } },
-        "router": { "command": ["route"] },
-        "grafana": { "image": "grafana/grafana", "depends_on": { "kv": {} } },
+        "router": { "command": ["route"], "expose": ["80"] },
+        "grafana": { "image": "grafana/grafana", "depends_on": { "kv": {} }, "ports": [{ "target": 3000 }] },
     });
     let project = Project::new();
     let workload = project.load("outage", services.clone(), &[]).unwrap();
     assert_eq!(workload.roster.replicas(), ["kv-1", "kv-2", "kv-3"]);
     assert_eq!(workload.roster.nodes[3..], ["registry", "router"]);
-    assert_eq!(workload.layout().earlier(0), ["registry"]);
+    assert_eq!(workload.layout().earlier("kv-1"), ["registry"]);
     assert_eq!(workload.groups[0].spec.ready.as_deref(), Some("/bin/sh -c 'test -e /up'"));
     assert_eq!(ports(&workload, 3), [7000]);
-    assert_eq!(workload.layout().spec_of(1).0.names, ["kv-2", "kv", "p-kv-2"]);
+    assert_eq!(names(&workload, 1), ["p-kv-2", "kv", "kv-2"]);
     assert!(
         workload.assumed.iter().any(|note| note.contains("not started: grafana")),
         "{:?}",
@@ -162,11 +170,42 @@ fn what_the_workload_promises_reaches_the_nodes_and_a_flag_reaches_all() {
 }
 
 #[test]
-fn a_fixed_address_becomes_that_of_the_node() {
-    let node = |own: &str| json!({ "networks": { "n": { "ipv4_address": own } }, "environment": { "VIEW": "10.5.0.2:90,10.5.0.21" } });
-    let services = json!({ "a": node("10.5.0.21"), "b": node("10.5.0.2") });
+fn a_service_without_ports_is_a_job_unless_another_names_it_as_a_host() {
+    let waits = json!({ "init": { "condition": "service_completed_successfully" } });
+    let services = json!({
+        "kv": { "scale": 3, "depends_on": waits, "environment": { "SEEDS": "/shared/seed", "NAMES": "http://registry" } },
+        "init": {},
+        "seed": { "image": "other" },
+        "registry": { "image": "other" },
+    });
     let workload = Project::new().load("outage", services, &[]).unwrap();
-    assert_eq!(rendered(&workload)[0].env["VIEW"], "10.0.0.2:90,10.0.0.1");
+    let jobs: Vec<_> = workload.jobs.iter().map(|job| (job.name.as_str(), job.ends)).collect();
+    assert_eq!(jobs, [("init", true), ("seed", false)]);
+    assert_eq!(workload.roster.nodes[3..], ["registry"]);
+    assert_eq!(workload.layout().earlier("kv-3"), ["init"]);
+}
+
+#[test]
+fn the_port_for_clients_is_that_of_the_workload_or_is_asked_for() {
+    let services = || json!({ "kv": { "scale": 3, "expose": ["2380", "2379"] } });
+    let project = Project::new();
+    let etcd = project.load("etcd/cas", services(), &[]).unwrap();
+    assert_eq!((ports(&etcd, 0)[0], &etcd.cluster.asked_ports), (2379, &None));
+    let needs = etcd.needs.unwrap();
+    assert!(needs.check.is_none() && needs.client.unwrap().contains("import etcd3"));
+    let any = project.load("outage", services(), &[]).unwrap();
+    assert_eq!(any.cluster.asked_ports.unwrap(), [2380, 2379, 80]);
+}
+
+#[test]
+fn a_fixed_address_is_kept_and_no_other_gets_it() {
+    let node =
+        |own: Json| json!({ "networks": { "default": own }, "environment": { "VIEW": "172.18.0.2:90" } });
+    let services = json!({ "a": node(json!(null)), "b": node(json!({ "ipv4_address": "172.18.0.2" })) });
+    let workload = Project::new().load("outage", services, &[]).unwrap();
+    let address = |place| workload.layout().spec_of(place).0.wiring.attachments[0].address.to_string();
+    assert_eq!([0, 1].map(address), ["172.18.0.3", "172.18.0.2"]);
+    assert_eq!(rendered(&workload)[0].env["VIEW"], "172.18.0.2:90");
     assert_eq!(ports(&workload, 1), [80, 90]);
 }
 
@@ -175,49 +214,51 @@ fn a_volume_is_shared_only_if_several_nodes_mount_it_and_its_name_is_never_a_pat
     let project = Project::new();
     let volume =
         |kind: &str, source: &Path, target: &str| json!({ "type": kind, "source": source, "target": target });
-    let common = volume("volume", Path::new(".."), "/common");
-    let a = [
-        common.clone(),
+    let common =
+        [volume("volume", Path::new(".."), "/common"), volume("bind", &project.path("store"), "/site")];
+    let own = [
         volume("volume", Path::new("data"), "/data"),
         volume("bind", &project.path("other"), "/conf"),
-        volume("bind", &project.path("missing"), "/new"),
+        json!({ "type": "tmpfs", "target": "/scratch" }),
     ];
+    let a = [&common[..], &own].concat();
     let workload =
-        project.load("outage", json!({ "a": { "volumes": a }, "b": { "volumes": [common] } }), &[]).unwrap();
-    let contents: Vec<_> =
-        workload.containers().next().unwrap().volumes.iter().map(|it| it.content.clone()).collect();
+        project.load("outage", json!({ "a": { "volumes": a }, "b": { "volumes": common } }), &[]).unwrap();
+    let of_a = workload.containers().next().unwrap();
+    let at = |place: &str| &of_a.volumes.iter().find(|it| it.place == Path::new(place)).unwrap().content;
     assert_eq!(
-        contents,
-        [
-            Content::Shared("volume-..".into()),
-            Content::Own,
-            Content::Copy(project.path("other")),
-            Content::Own
-        ]
+        ["/data", "/conf", "/scratch"].map(at),
+        [&Content::Own, &Content::Copy(project.path("other")), &Content::Memory]
     );
+    let named: Vec<_> = of_a.named().map(|(_, named)| (named.name.as_str(), named.initial.clone())).collect();
+    assert_eq!(named, [("1-", Initial::Image), ("2-store", Initial::Copy(project.path("store")))]);
+    assert!(workload.layout().shares_volumes());
 }
 
 #[test]
-fn what_would_behave_otherwise_than_under_compose_is_refused_with_a_remedy() {
-    let job = json!({ "depends_on": { "x": { "condition": "service_completed_successfully" } }, "scale": 3 });
+fn a_key_is_carried_out_or_refused_or_makes_a_violation_doubtful() {
+    let project = Project::new();
+    let load = |key: &str, value: Json, sets| {
+        project.load("outage", json!({ "kv": { "scale": 3, key: value } }), sets)
+    };
+    assert!(load("read_only", json!(true), &[]).unwrap().cluster.doubts.is_empty());
+    assert!(load("network_mode", json!("host"), &[]).unwrap_err().contains("has `network_mode"));
+    for (key, value) in [("sysctls", json!({ "net.core.somaxconn": "1" })), ("of_next_year", json!(1))] {
+        let doubts = load(key, value, &[]).unwrap().cluster.doubts;
+        assert!(doubts.len() == 1 && doubts[0].contains(key), "{doubts:?}");
+    }
+    let accepted = load("of_next_year", json!(1), &["compose.accept=['of_next_year']"]).unwrap();
+    assert!(accepted.cluster.doubts.is_empty() && accepted.assumed.concat().contains("of_next_year"));
+}
+
+#[test]
+fn what_cannot_run_is_refused_with_a_remedy() {
     let of_three = |x: Json| json!({ "kv": { "scale": 3, "depends_on": { "x": {} } }, "x": x });
+    let socket = json!([{ "type": "bind", "source": "/var/run/docker.sock", "target": "/s" }]);
     for (services, why) in [
-        (
-            of_three(json!({ "network_mode": "host" })),
-            "service x has `network_mode: host`; each node needs a network",
-        ),
-        (of_three(json!({ "image": "other" })), "service x: it has no port; give it `expose`"),
-        (
-            of_three(json!({ "networks": { "n": { "ipv4_address": "10.5.0.2" } } })),
-            "which no command or variable names",
-        ),
-        (
-            of_three(json!({ "volumes": [{ "type": "volume", "target": "/etc:/x" }] })),
-            "an absolute path without a colon",
-        ),
+        (of_three(json!({ "volumes": socket })), "docker.sock, which cannot be copied"),
         (of_three(json!({ "user": "ann" })), "/etc/passwd of the image does not have \"ann\""),
         (of_three(json!({ "entrypoint": ["sh"] })), "the image has no program sh; it has no shell"),
-        (json!({ "kv": job, "x": {} }), "--set 'compose.skip=[\"x\"]'"),
         (json!({ "kv": {}, "x": { "image": "other" } }), "the store could be kv as well as x"),
         (json!({ "kv": { "scale": 65 } }), "it has 65 containers"),
         (json!({}), "no service is left to be the store"),

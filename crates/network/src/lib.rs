@@ -485,6 +485,11 @@ impl Network {
         Bypass::new(&self.core)
     }
 
+    /// Frees the ports of all links at once, whoever still holds this value.
+    pub fn close(&self) {
+        self.core.close_all();
+    }
+
     /// Closes all links and connections without waiting.
     pub fn shutdown(self) {
         drop(self);

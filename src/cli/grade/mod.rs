@@ -218,6 +218,17 @@ fn grade(args: &GradeArgs, rubric: &Rubric, rubric_text: Option<&str>, out: &Pat
             isolation.missing_namespaces()
         )));
     }
+    // Each run would be in a user namespace, which the test above was not.
+    #[cfg(target_os = "linux")]
+    if own_network
+        && nix::unistd::geteuid().is_root()
+        && !network::machine::is_privileged().map_err(broken)?
+    {
+        return Err(broken(
+            "nodes would be root, as root without CAP_SYS_ADMIN, such as that of a container, cannot give them other users; grade as \
+             another user",
+        ));
+    }
     let jail = BuildIsolation { isolation: &isolation, hidden: &[], own_network };
     crate::grade::compose::check_machine(&rubric.submission, &jail).map_err(broken)?;
     warn(&isolation, own_network);

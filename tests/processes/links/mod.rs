@@ -6,6 +6,8 @@ mod loopback;
 mod nodes;
 mod pace;
 mod programs;
+#[cfg(target_os = "linux")]
+mod relay;
 mod router;
 mod support;
 mod traffic;

@@ -26,7 +26,7 @@ use std::sync::atomic::AtomicU16;
 
 pub use namespace::Namespace;
 #[cfg(target_os = "linux")]
-pub use namespace::{enter_entirely, enter_user_namespace, give_up_rights, leave, prepare};
+pub use namespace::{enter_entirely, enter_user_namespace, give_up_rights, is_privileged, leave, prepare};
 #[cfg(target_os = "linux")]
 pub use netlink::{hasten_routes, loopback_up};
 

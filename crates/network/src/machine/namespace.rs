@@ -115,13 +115,16 @@ const CAP_SYS_ADMIN: u64 = 1 << 21;
 /// to a network that belongs to its own user namespace.
 #[cfg(target_os = "linux")]
 pub fn prepare() -> io::Result<()> {
+    if is_privileged()? { Ok(()) } else { leave() }
+}
+
+/// Whether this process can create networks without a user namespace, in which it would have only its own id.
+#[cfg(target_os = "linux")]
+pub fn is_privileged() -> io::Result<bool> {
     let status = std::fs::read_to_string("/proc/self/status")?;
     let capabilities = status.lines().find_map(|line| line.strip_prefix("CapEff:"));
     let capabilities = capabilities.and_then(|word| u64::from_str_radix(word.trim(), 16).ok());
-    if capabilities.is_some_and(|capabilities| capabilities & CAP_SYS_ADMIN != 0) {
-        return Ok(());
-    }
-    leave()
+    Ok(capabilities.is_some_and(|capabilities| capabilities & CAP_SYS_ADMIN != 0))
 }
 
 /// Moves this process to a new network with only a loopback device. An unprivileged process also enters a new user

@@ -28,6 +28,7 @@ const ADDRESS: u16 = 1;
 const LOCAL: u16 = 2;
 const BROADCAST: u16 = 4;
 const ROUTE_DEVICE: u16 = 4;
+const ROUTE_GATEWAY: u16 = 5;
 const ROUTE_METRICS: u16 = 8;
 const FIRST_CONGESTION_WINDOW: u16 = 11;
 const FIRST_RECEIVE_WINDOW: u16 = 14;
@@ -150,9 +151,11 @@ impl Netlink {
         self.request(NEW_ADDRESS, REQUEST_ACK | CREATE | APPEND, &message)
     }
 
-    pub(super) fn default_route(&mut self, device: u32) -> io::Result<()> {
-        // struct rtmsg: the main table, set at start, reached directly, one destination.
-        let mut message = vec![libc::AF_INET as u8, 0, 0, 0, 254, 3, 253, 1, 0, 0, 0, 0];
+    pub(super) fn default_route(&mut self, device: u32, gateway: Option<Ipv4Addr>) -> io::Result<()> {
+        // struct rtmsg: the main table, set at start, reached directly or not, one destination.
+        let scope = if gateway.is_some() { 0 } else { 253 };
+        let mut message = vec![libc::AF_INET as u8, 0, 0, 0, 254, 3, scope, 1, 0, 0, 0, 0];
+        gateway.into_iter().for_each(|gateway| attribute(&mut message, ROUTE_GATEWAY, &gateway.octets()));
         attribute(&mut message, ROUTE_DEVICE, &device.to_ne_bytes());
         self.request(NEW_ROUTE, REQUEST_ACK | CREATE, &message)
     }

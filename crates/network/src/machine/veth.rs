@@ -33,7 +33,7 @@ pub(super) fn connect(machine: &Machine, all: &[Machine]) -> io::Result<()> {
         for own in machine.attachments() {
             netlink.address(device, own.address, own.address, own.bits)?;
         }
-        netlink.default_route(device)
+        netlink.default_route(device, machine.gateway())
     })
 }
 

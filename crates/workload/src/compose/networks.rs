@@ -100,14 +100,8 @@ impl<'a> Networks<'a> {
                 .flat_map(|own| own.aliases.iter().map(String::as_str));
             let own = [&*container, name, id].into_iter().chain(service.hostname.as_deref());
             let names = histories::unique(own.chain(aliases).chain(roles::linked_names(project, name)));
-            let mut names: Vec<String> =
+            let names: Vec<String> =
                 names.flat_map(|name| [format!("{name}.{domain}"), name.to_owned()]).collect();
-            names.extend(
-                service
-                    .domainname
-                    .iter()
-                    .map(|domain| format!("{}.{domain}", service.hostname.as_deref().unwrap_or(id))),
-            );
             Ok(Attachment {
                 address,
                 names,

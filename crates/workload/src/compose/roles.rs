@@ -265,7 +265,12 @@ pub(super) fn mentions<'a>(project: &Project, service: &'a Service, other: &str)
     let words = service.entrypoint.iter().chain(&service.command).flatten();
     let mut rests = Vec::new();
     for text in words.chain(service.environment.values().flatten()) {
-        rests.extend(names.iter().flat_map(|name| places(text, name).map(|at| &text[at + name.len()..])));
+        for (name, at) in names.iter().flat_map(|name| places(text, name).map(move |at| (name, at))) {
+            let (before, rest) = (&text[..at], &text[at + name.len()..]);
+            // Such as /scripts/init, in contrast to http://init and dns:///init.
+            let is_a_file = before.ends_with('/') && !before.ends_with("//") && !rest.starts_with(':');
+            rests.extend((!is_a_file).then_some(rest));
+        }
     }
     rests
 }

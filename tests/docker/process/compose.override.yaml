@@ -1,0 +1,3 @@
+services:
+  a:
+    environment: { OVERRIDDEN: from the override file }

@@ -3,25 +3,9 @@
 use std::collections::BTreeMap;
 use std::sync::atomic::Ordering;
 
-use tokio::sync::Mutex;
-
 use super::context::RunContext;
-use super::plan::ClusterPlan;
 use clients::load::Prober;
 use config::list;
-
-/// For each node that is asked, whether its port is known. The lock is held while it is asked.
-#[derive(Debug)]
-pub struct ClientPorts(BTreeMap<usize, Mutex<bool>>);
-
-impl ClientPorts {
-    /// `is_asked`: whether the harness's own clients connect to the nodes.
-    pub(super) fn of(plan: &ClusterPlan, is_asked: bool) -> Self {
-        let places =
-            (0..plan.with_clients).filter(|place| is_asked && plan.nodes[*place].asked_ports.is_some());
-        Self(places.map(|place| (place, Mutex::default())).collect())
-    }
-}
 
 /// Has clients use the port of the node in `place` that answers their protocol best. `is_late`: the time for being choosy is
 /// over, so any open port is asked, and any answer will do.
@@ -29,12 +13,18 @@ impl ClientPorts {
 /// # Errors
 /// It is not known yet.
 pub async fn find(shared: &RunContext, place: usize, is_late: bool) -> Result<(), String> {
-    let (id, asked) =
-        (&shared.plan.ids[place], shared.plan.nodes[place].asked_ports.as_deref().unwrap_or_default());
-    let Some((is_known, machine)) = shared.client_ports.0.get(&place).zip(shared.network.machine(id)) else {
-        return Ok(());
-    };
-    let mut is_known = is_known.lock().await;
+    let (id, targets) = (&shared.plan.ids[place], &shared.targets);
+    // The clients of these are not the harness's own, or use no port.
+    let has_no_use = shared.programs.is_some()
+        || shared.routing.is_some()
+        || targets.console(place).is_some()
+        || targets.library(place).is_some();
+    let asked = shared.plan.nodes[place]
+        .asked_ports
+        .as_deref()
+        .filter(|_| place < shared.plan.with_clients && !has_no_use);
+    let Some((asked, machine)) = asked.zip(shared.network.machine(id)) else { return Ok(()) };
+    let mut is_known = shared.preparations[id].has_port.lock().await;
     if *is_known {
         return Ok(());
     }
@@ -70,8 +60,7 @@ pub async fn find(shared: &RunContext, place: usize, is_late: bool) -> Result<()
 /// For the report: the ports that were chosen among several.
 pub(super) fn notes(shared: &RunContext) -> Vec<String> {
     let mut by_port: BTreeMap<u16, Vec<&String>> = BTreeMap::new();
-    for place in shared.client_ports.0.keys() {
-        let id = &shared.plan.ids[*place];
+    for id in shared.plan.replicas() {
         let port =
             shared.network.machine(id).map_or(0, |machine| machine.client_port.load(Ordering::Relaxed));
         if port != 0 && shared.network.open_ports(id).len() > 1 {

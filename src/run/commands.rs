@@ -9,7 +9,6 @@ use std::time::Instant;
 
 use parking_lot::{Mutex, MutexGuard};
 
-use super::hooks;
 use super::plan::ClusterPlan;
 use cluster::{Cluster, Mark, NodeSpec};
 use workload::fault::world::CommandEnd;
@@ -23,7 +22,7 @@ pub(super) const OUTPUT_LINES: usize = 5;
 pub enum Purpose {
     Fault,
     Readiness,
-    /// The one with this number among [`hooks::all`].
+    /// The one with this number among its hooks.
     Hook(usize),
 }
 
@@ -52,7 +51,7 @@ pub(super) fn specs(
     let mut all: Vec<_> = for_faults.iter().map(|node| spec(node, Purpose::Fault)).collect();
     for (own, node) in for_readiness.iter().zip(&plan.nodes) {
         all.push(spec(own, Purpose::Readiness));
-        for (number, hook) in hooks::all(&node.process).enumerate() {
+        for (number, hook) in node.process.hooks().enumerate() {
             let mut spec = spec(own, Purpose::Hook(number));
             if let Some((guest, workdir)) = spec.jail.guest.as_mut().zip(hook.workdir.clone()) {
                 guest.workdir = workdir;

@@ -9,9 +9,7 @@ use parking_lot::{Mutex, MutexGuard};
 
 use super::assertions::AssertionWatch;
 use super::backend::Backend;
-use super::client_ports::ClientPorts;
 use super::commands::{Commands, Situations};
-use super::hooks::{self, Hooks};
 use super::interrupt::Interrupt;
 use super::jail::Hosts;
 use super::jobs::Jobs;
@@ -78,6 +76,15 @@ impl Readiness {
     }
 }
 
+/// What precedes the question whether a node is ready. Each lock is held meanwhile, as an earlier start may still be at it.
+#[derive(Debug, Default)]
+pub(super) struct Preparation {
+    /// The pid of a start, and how its `post-start` has ended.
+    pub hooks: tokio::sync::Mutex<Option<(u32, Result<(), String>)>>,
+    /// Whether its port for clients has been found.
+    pub has_port: tokio::sync::Mutex<bool>,
+}
+
 /// Connections between nodes that bypassed the link.
 #[derive(Debug, Default)]
 pub struct Bypasses {
@@ -125,10 +132,9 @@ pub struct RunContext {
     pub cluster: Cluster,
     /// The processes of the user's commands, if the workload may have any.
     pub commands: Option<Box<dyn Commands>>,
-    pub hooks: Hooks,
     pub jobs: Option<Jobs>,
-    /// The ports for clients that are found by asking.
-    pub client_ports: ClientPorts,
+    /// Of each node.
+    pub(super) preparations: BTreeMap<String, Preparation>,
     /// The members, and the version of each node.
     pub situations: Situations,
     /// Their disks and clocks. A tracer holds files open, so it is dropped before these are unmounted.
@@ -193,7 +199,7 @@ impl RunContext {
             .network
             .way_out()
             .map(|(node, what)| format!("{node} tried to reach {what}, which is not a part of the run"));
-        self.jobs.iter().flat_map(|jobs| jobs.doubts(self)).chain(way_out).collect()
+        self.jobs.iter().flat_map(|jobs| jobs.doubts(&self.plan, &self.network)).chain(way_out).collect()
     }
 
     /// Records and displays the start of a phase.
@@ -270,7 +276,7 @@ impl RunContext {
         self.readiness.started(node, pid);
         self.recorder.nemesis(Some(node), &Event::Start { pid: u64::from(pid) });
         self.progress.event(&RunEvent::NodeStarted { node: node.to_owned(), pid: u64::from(pid) });
-        hooks::after_start(self, node, pid);
+        self.begin_hooks(node, pid);
         Ok(pid)
     }
 

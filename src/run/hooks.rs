@@ -1,54 +1,36 @@
 //! `post-start` and `pre-stop`: commands in a node's image, each of which is a further process of the node.
 
-use std::collections::BTreeMap;
 use std::ops::Range;
 use std::sync::Arc;
 use std::time::Duration;
 
-use tokio::sync::Mutex;
-
 use super::commands::Purpose;
 use super::context::RunContext;
-use super::plan::{ClusterPlan, ProcessPlan};
-use workload::Hook;
 
 const POLL: Duration = Duration::from_millis(10);
 
-/// The pid of a start, and how its `post-start` has ended.
-type Outcome = (u32, Result<(), String>);
-
-/// For each node with hooks. The lock is held while they run, as those of an earlier start may not have ended yet.
-#[derive(Debug)]
-pub struct Hooks(BTreeMap<String, Mutex<Option<Outcome>>>);
-
-impl Hooks {
-    pub(super) fn of(plan: &ClusterPlan) -> Self {
-        let with_hooks = plan.nodes.iter().filter(|node| all(&node.process).next().is_some());
-        Self(with_hooks.map(|node| (node.process.id.clone(), Mutex::default())).collect())
-    }
-
-    /// How `post-start` has ended for the start of `node` as `pid`; `None`: it has not yet.
-    pub(super) fn outcome(&self, node: &str, pid: u32) -> Option<Result<(), String>> {
-        let Some(last) = self.0.get(node) else { return Some(Ok(())) };
-        last.try_lock().ok()?.clone().filter(|(own, _)| *own == pid).map(|(_, outcome)| outcome)
+impl RunContext {
+    /// Begins `post-start` of a node that was just started.
+    pub(super) fn begin_hooks(self: &Arc<Self>, node: &str, pid: u32) {
+        let Some(count) = self.plan.container(node).map(|it| it.post_start.len()).filter(|count| *count > 0)
+        else {
+            return;
+        };
+        let (shared, node) = (Arc::clone(self), node.to_owned());
+        self.runtime.spawn(async move {
+            let mut last = shared.preparations[&node].hooks.lock().await;
+            *last = Some((pid, run(&shared, (&node, pid), 0..count).await));
+        });
     }
 }
 
-/// In the order of their numbers in [`Purpose::Hook`].
-pub(super) fn all(process: &ProcessPlan) -> impl Iterator<Item = &Hook> {
-    process.container.iter().flat_map(|container| container.post_start.iter().chain(&container.pre_stop))
-}
-
-/// Begins `post-start` of a node that was just started.
-pub(super) fn after_start(shared: &Arc<RunContext>, node: &str, pid: u32) {
-    let Some(container) = shared.plan.container(node).filter(|_| shared.hooks.0.contains_key(node)) else {
-        return;
-    };
-    let (count, context, node) = (container.post_start.len(), Arc::clone(shared), node.to_owned());
-    shared.runtime.spawn(async move {
-        let mut last = context.hooks.0[&node].lock().await;
-        *last = Some((pid, run(&context, (&node, pid), 0..count).await));
-    });
+/// How `post-start` has ended for the start of `node` as `pid`; `None`: it has not yet.
+pub(super) fn outcome(shared: &RunContext, node: &str, pid: u32) -> Option<Result<(), String>> {
+    if shared.plan.container(node).is_none_or(|it| it.post_start.is_empty()) {
+        return Some(Ok(()));
+    }
+    let last = shared.preparations[node].hooks.try_lock().ok()?.clone();
+    last.filter(|(own, _)| *own == pid).map(|(_, outcome)| outcome)
 }
 
 /// Asks a node to end as an engine does, if it has a `stop-signal`. Returns its pid, unless it is down.
@@ -74,7 +56,7 @@ async fn run(shared: &RunContext, (node, pid): (&str, u32), numbers: Range<usize
     let (commands, place) =
         shared.commands.as_ref().zip(shared.plan.place_of(node)).ok_or("it has no commands")?;
     for (number, hook) in
-        all(&shared.plan.nodes[place].process).enumerate().filter(|(it, _)| numbers.contains(it))
+        shared.plan.nodes[place].process.hooks().enumerate().filter(|(it, _)| numbers.contains(it))
     {
         let purpose = Purpose::Hook(number);
         commands.begin(node, purpose, hook.argv.clone(), hook.env.clone())?;

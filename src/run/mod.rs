@@ -21,6 +21,7 @@ mod initial_files;
 pub mod interrupt;
 mod introduce;
 mod jail;
+mod job_start;
 mod jobs;
 pub mod libraries;
 mod limits;

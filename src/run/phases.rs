@@ -149,7 +149,7 @@ impl<'a> Running<'a> {
         }
         shared.backend.begin();
         shared.machines.begin();
-        shared.jobs.iter().for_each(|jobs| jobs.begin(shared));
+        shared.jobs.iter().for_each(|jobs| jobs.begin(&shared.plan, &shared.network));
         shared.phase(Phase::Main);
         let (outbox, inbox) = mpsc::channel();
         let world =

@@ -20,8 +20,8 @@ use workload::fault::files::FileChange;
 use workload::fault::roster::Roster;
 use workload::fault::{CLIENTS, Demand, Traced};
 use workload::{
-    Action, ClusterSpec, Container, Job, NodeFacts, PeerFacts, Restart, Workload, render_command, render_job,
-    render_node, render_setup,
+    Action, ClusterSpec, Container, Hook, Job, NodeFacts, PeerFacts, Restart, Workload, render_command,
+    render_job, render_node, render_setup,
 };
 
 /// The address on which nodes listen that have no network of their own.
@@ -149,6 +149,13 @@ pub struct ProcessPlan {
     pub mounts: Vec<Mount>,
     pub log_limit: u64,
     pub confinement: Confinement,
+}
+
+impl ProcessPlan {
+    /// `post-start`, and then `pre-stop`.
+    pub fn hooks(&self) -> impl Iterator<Item = &Hook> {
+        self.container.iter().flat_map(|container| container.post_start.iter().chain(&container.pre_stop))
+    }
 }
 
 /// What a process may reach and use, as far as this machine can enforce it.

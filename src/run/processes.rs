@@ -4,20 +4,20 @@ use std::borrow::Cow;
 use std::io;
 use std::path::PathBuf;
 use std::sync::Arc;
-use std::sync::mpsc::Sender;
+use std::sync::mpsc::{self, Sender};
 
 use parking_lot::Mutex;
 
 use super::assertions::{AssertionWatch, files, notes_on_unread};
 use super::backend::Backend;
-use super::commands::{self, Commands};
+use super::commands::{self, Commands, Purpose};
 use super::folder::Folder;
 use super::jail::{Hosts, jail};
 use super::jobs::Jobs;
 use super::libraries::LibraryConsole;
 use super::machines::{NodeMachines, note_on_reboots};
 use super::options::Options;
-use super::plan::{ClusterPlan, NodePlan, ProcessPlan};
+use super::plan::{ClusterPlan, JobPlan, NodePlan, ProcessPlan};
 use super::system::SetupError;
 use super::{guest, initial_files, provision, steps};
 use clients::client::Console;
@@ -130,7 +130,7 @@ pub(super) fn prepare(
             ..spec
         });
     }
-    let jobs = Jobs::prepare(around, &mut hosts).map_err(SetupError::harness)?;
+    let jobs = prepare_jobs(around, &mut hosts).map_err(SetupError::harness)?;
     let mut notes = around.backend.furnish(&plan.nodes).map_err(SetupError::harness)?;
     // Before the nodes get their tracers: steps are not traced.
     let beside = specs.iter().zip(&plan.nodes).map(|(spec, node)| match &node.outside {
@@ -167,6 +167,24 @@ pub(super) fn prepare(
         forbid_in_log(node, &cluster, around.recorder);
     }
     Ok(Nodes { cluster, commands, jobs, machines, hosts, notes })
+}
+
+fn prepare_jobs(around: &Surroundings<'_>, hosts: &mut Hosts) -> io::Result<Option<Jobs>> {
+    let mut specs = Vec::new();
+    for JobPlan { process, ready, .. } in &around.plan.jobs {
+        std::fs::create_dir_all(&process.dir)?;
+        let (spec, id) = (around.confine(process, hosts)?, Purpose::Readiness.name(&process.id));
+        specs.extend(ready.clone().map(|argv| NodeSpec {
+            argv,
+            log_path: around.log(&id),
+            id,
+            ..spec.clone()
+        }));
+        specs.push(spec);
+    }
+    // Nobody listens for their events: their ends are asked for.
+    let cluster = (!specs.is_empty()).then(|| Cluster::launch(around.launch(), specs, mpsc::channel().0));
+    Ok(cluster.transpose().map_err(io::Error::other)?.map(Jobs::new))
 }
 
 /// `spec` with this machine's files and variables, if it has an image. It keeps its network, which is the first of its namespaces.

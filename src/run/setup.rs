@@ -8,12 +8,10 @@ use tokio::runtime::Handle;
 
 use super::assertions::AssertionWatch;
 use super::bring_up::bring_up;
-use super::client_ports::ClientPorts;
 use super::commands::Situations;
 use super::context::{Readiness, RunContext};
 use super::events::Events;
 use super::folder::Folder;
-use super::hooks::Hooks;
 use super::limits::LimitWatch;
 use super::messages::MessageLog;
 use super::options::Options;
@@ -225,16 +223,11 @@ fn assemble(
     notes.extend(network.without_relay().map(|why| {
         format!("the nodes reached only the declared ports of each other, because frames cannot be relayed here ({why})")
     }));
-    let has_own_clients = programs.is_none()
-        && routing.is_none()
-        && targets.libraries().next().is_none()
-        && targets.protocol().transport() != Transport::Stdio;
     // From empty records of the links, checks would conclude that the nodes sent each other nothing.
     let record = |path| if offer.has(Capability::Messages) { path } else { PathBuf::from("/dev/null") };
     let shared = Arc::new(RunContext {
         situations: Situations::of(&plan),
-        hooks: Hooks::of(&plan),
-        client_ports: ClientPorts::of(&plan, has_own_clients),
+        preparations: ids.iter().map(|id| (id.clone(), Default::default())).collect(),
         jobs,
         plan,
         assertions,

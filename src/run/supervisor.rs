@@ -17,7 +17,7 @@ use std::time::{Duration, Instant};
 
 use super::context::RunContext;
 use super::events::{Ended, Events};
-use super::jobs::JobStart;
+use super::job_start::JobStart;
 use super::system::System;
 use super::time_limit::CpuAwareTimeout;
 use cluster::NodeState;

@@ -65,7 +65,7 @@ impl RunContext {
             if self.is_program_broken() {
                 break;
             }
-            let hooks = self.hooks.outcome(&node, pid).transpose()?;
+            let hooks = hooks::outcome(&self, &node, pid).transpose()?;
             let prepared = match hooks {
                 Some(()) => client_ports::find(&self, place, until_open.is_over()).await,
                 None => Err("its `post-start` has not ended".to_owned()),

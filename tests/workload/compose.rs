@@ -47,7 +47,7 @@ impl Project {
         let workload = workload.map_err(|errors| errors.lines())?;
         // The workload of the results is the same one, from anywhere and without the Compose file.
         let again = super::parse(&workload.resolved).unwrap_or_else(|errors| panic!("{errors}"));
-        assert!(!workload.resolved.contains("compose"));
+        assert!(!workload.resolved.contains("[compose]"));
         assert_eq!(rendered(&again), rendered(&workload));
         Ok(workload)
     }

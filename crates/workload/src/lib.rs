@@ -417,7 +417,7 @@ pub struct ClusterSpec {
     pub container: Option<Container>,
     /// By the name of each version that has an image of its own: that, and `command` with it.
     pub upgraded: BTreeMap<String, (Container, String)>,
-    /// `networks` and `publish`
+    /// `networks` and `published`
     pub wiring: Wiring,
     /// `find-port`
     pub asked_ports: Option<Vec<u16>>,

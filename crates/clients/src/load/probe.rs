@@ -65,7 +65,7 @@ impl Prober {
     pub async fn understood(&mut self) -> (usize, bool) {
         let targets = Arc::clone(&self.targets);
         let (mut understood, mut is_all) = (0, true);
-        for (f, key) in [("read", "k1"), ("status", ""), ("snapshot", "")] {
+        for (f, key) in [(loads::register::READ.name, "k1"), ("status", ""), ("snapshot", "")] {
             if targets.protocol.has(f) {
                 let answer = self.client.perform(&Request::new(f, key, &Value::Nil)).await;
                 let is_ok = answer.outcome == histories::history::Outcome::Ok;

@@ -3,7 +3,7 @@
 use std::io;
 
 use super::netlink::{AROUND, INSIDE, Netlink};
-use super::{Machine, hardware_address};
+use super::wiring::{Machine, hardware_address};
 
 /// Creates a veth pair: one end with the addresses of `machine` inside it, the other with those of its peers around it.
 pub(super) fn connect(machine: &Machine, all: &[Machine]) -> io::Result<()> {

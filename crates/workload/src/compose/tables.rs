@@ -177,7 +177,7 @@ fn of_node(
                 .as_ref()
                 .map(|asked| asked.iter().map(|port| i64::from(*port)).collect::<Vec<_>>().into()),
         ),
-        ("publish", list(&publish.collect::<Vec<_>>())),
+        ("published", list(&publish.collect::<Vec<_>>())),
         ("stop-signal", Some(signal.into())),
         ("stop-within", Some(show_duration(grace.clamp(Duration::from_millis(1), LONGEST_STOP)).into())),
         ("post-start", hooks(&service.post_start)),

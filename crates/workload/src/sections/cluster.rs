@@ -66,7 +66,7 @@ pub(crate) const KEYS: &[Key] = &[
          it, by address or name, and nobody reaches its loopback",
         networks::schema,
     ),
-    key("publish", "with `networks`: `PORT:TARGET` makes a TCP port one of the gateway, and of a client program's loopback", names_schema),
+    key("published", "with `networks`: `PORT:TARGET` makes a TCP port one of the gateway, and of a client program's loopback", names_schema),
     key("extra-hosts", "further lines for /etc/hosts in the image", names_schema),
     key("stop-signal", "what the main process in the image gets at a stop (default: the image's, or SIGTERM to all processes)", text_schema),
     key("post-start", "commands in the image that succeed after each start, before the node is ready", image::hooks_schema),

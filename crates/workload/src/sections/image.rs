@@ -22,7 +22,7 @@ const NEED_AN_IMAGE: [&str; 12] = [
     "read-only",
     "unset-env",
     "networks",
-    "publish",
+    "published",
     "extra-hosts",
     "stop-signal",
     "post-start",

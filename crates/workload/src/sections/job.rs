@@ -15,7 +15,7 @@ use config::{Field, Key, Section, Val, key, table_schema};
 const OF_NODES: [&str; 8] =
     ["command", "names", "env", "after", "ready", "ready-within", "restart", "limits"];
 /// Nobody stops a job, or asks it for anything.
-const NOT_OF_JOBS: [&str; 4] = ["publish", "stop-signal", "post-start", "pre-stop"];
+const NOT_OF_JOBS: [&str; 4] = ["published", "stop-signal", "post-start", "pre-stop"];
 
 const OWN_KEYS: &[Key] = &[
     key("name", "its name for `after`, and that of its log", plain_name_schema),

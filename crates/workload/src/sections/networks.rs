@@ -62,11 +62,11 @@ pub(super) fn wiring(section: &Section<'_>) -> Option<Wiring> {
     };
     let attachments: Vec<_> = items("networks")?.iter().map(attachment).collect::<Option<_>>()?;
     if let Some(field) =
-        section.field("publish").filter(|_| attachments.is_empty() && section.field("only").is_none())
+        section.field("published").filter(|_| attachments.is_empty() && section.field("only").is_none())
     {
         return field.refuse("is for a node with `networks`", "expected that key too");
     }
-    Some(Wiring { attachments, published: items("publish")?.iter().map(published).collect::<Option<_>>()? })
+    Some(Wiring { attachments, published: items("published")?.iter().map(published).collect::<Option<_>>()? })
 }
 
 fn attachment(item: &Field<'_>) -> Option<Attachment> {

@@ -1,0 +1,130 @@
+//! Starts a job, and watches it until the load begins.
+
+use std::time::{Duration, Instant};
+
+use super::commands::Purpose;
+use super::context::RunContext;
+use super::plan::JobPlan;
+use super::system::LOG_LINES;
+use super::time_limit::{CpuAwareTimeout, IDLE_FOR};
+use super::volumes;
+use cluster::Cluster;
+use reports::results::Failure;
+
+/// The pause before a job that has failed is started again, and between two runs of its `ready`.
+const PAUSE: Duration = Duration::from_millis(200);
+
+pub(super) struct JobStart<'a> {
+    pub plan: &'a JobPlan,
+    shared: &'a RunContext,
+    cluster: &'a Cluster,
+    /// From its first start.
+    time_limit: Option<CpuAwareTimeout<'a>>,
+    idleness: Option<CpuAwareTimeout<'a>>,
+    /// When it, or its `ready`, was last started.
+    tried: Instant,
+    /// Whether those that come `after` it may start.
+    pub is_ready: bool,
+    /// Whether the load need not wait for it.
+    pub is_settled: bool,
+}
+
+impl<'a> JobStart<'a> {
+    pub fn all(shared: &'a RunContext) -> Vec<Self> {
+        let jobs = shared
+            .jobs
+            .iter()
+            .flat_map(|jobs| shared.plan.jobs.iter().map(move |plan| (plan, &jobs.cluster)));
+        let (is_ready, is_settled) = (false, false);
+        let new = |(plan, cluster)| Self {
+            plan,
+            shared,
+            cluster,
+            time_limit: None,
+            idleness: None,
+            tried: Instant::now(),
+            is_ready,
+            is_settled,
+        };
+        jobs.map(new).collect()
+    }
+
+    pub fn is_started(&self) -> bool {
+        self.time_limit.is_some()
+    }
+
+    pub fn start(&mut self) -> Result<(), Failure> {
+        let (JobPlan { process, ends, ready, ready_within, .. }, shared) = (self.plan, self.shared);
+        self.time_limit.get_or_insert_with(|| CpuAwareTimeout::new(*ready_within, shared, &shared.plan.ids));
+        volumes::forget_memory(&process.mounts).map_err(|error| self.failure(&error.to_string()))?;
+        self.cluster
+            .start(&process.id)
+            .map_err(|error| self.failure(&format!("cannot be started: {error}")))?;
+        (self.tried, self.idleness, self.is_ready) = (Instant::now(), None, !ends && ready.is_none());
+        Ok(())
+    }
+
+    /// Looks how far it has come.
+    ///
+    /// # Errors
+    /// Those that come after it would wait for ever.
+    pub fn watch(&mut self) -> Result<(), Failure> {
+        let Some(is_over) =
+            self.time_limit.as_ref().filter(|_| !self.is_settled).map(CpuAwareTimeout::is_over)
+        else {
+            return Ok(());
+        };
+        let (JobPlan { process, ends, ready, restart, ready_within, .. }, shared) = (self.plan, self.shared);
+        let (id, may_try) = (&process.id, self.tried.elapsed() >= PAUSE);
+        match self.cluster.wait_exit(id, Instant::now()) {
+            Some(status) if status.code == Some(0) => (self.is_ready, self.is_settled) = (true, true),
+            Some(status) if restart.applies(status.code) && !is_over => {
+                return if may_try { self.start() } else { Ok(()) };
+            }
+            Some(status) if !self.is_ready => return Err(self.failure(&format!("failed: {status}"))),
+            Some(_) => self.is_settled = true,
+            None if !self.is_ready && is_over => {
+                let (what, within) =
+                    (if *ends { "ended" } else { "become ready" }, humantime::format_duration(*ready_within));
+                let longer = &shared.plan.longer_ready_within;
+                return Err(
+                    self.failure(&format!("had not {what} after {within}; to give it longer, {longer}"))
+                );
+            }
+            None if *ends => {}
+            None if ready.is_some() => {
+                let check = Purpose::Readiness.name(id);
+                self.is_ready = self
+                    .cluster
+                    .wait_exit(&check, Instant::now())
+                    .is_some_and(|status| status.code == Some(0));
+                self.is_settled = self.is_ready;
+                if !self.is_ready && may_try && !self.cluster.is_started(&check) {
+                    self.tried = Instant::now();
+                    self.cluster.start(&check).map_err(|error| {
+                        self.failure(&format!("cannot be asked whether it is ready: {error}"))
+                    })?;
+                }
+            }
+            // It may still be forming the cluster, unless it serves or sleeps for good.
+            None => {
+                let idleness =
+                    self.idleness.take().unwrap_or_else(|| CpuAwareTimeout::new(IDLE_FOR, shared, &[]));
+                self.idleness = self.cluster.is_idle(id, *ready_within).then_some(idleness);
+                self.is_settled = is_over
+                    || self.idleness.as_ref().is_some_and(CpuAwareTimeout::is_over)
+                    || !shared.network.open_ports(id).is_empty();
+            }
+        }
+        Ok(())
+    }
+
+    fn failure(&self, what: &str) -> Failure {
+        let id = &self.plan.process.id;
+        Failure {
+            what: format!("the job {id} {what}"),
+            log: self.cluster.log_tail(id, LOG_LINES),
+            ..Failure::default()
+        }
+    }
+}

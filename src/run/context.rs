@@ -225,7 +225,9 @@ impl RunContext {
         let has_console =
             self.targets.place_of(node).is_some_and(|place| self.targets.console(place).is_some());
         let is_guessed = self.plan.node(node).is_some_and(|plan| plan.asked_ports.is_some());
+        let may_use_udp = self.plan.place_of(node).is_some_and(|place| self.plan.is_only_guessed(place));
         self.backend.is_listening(node, has_console || is_guessed)
+            || may_use_udp && self.network.listeners(node).is_some_and(|[_, datagrams]| !datagrams.is_empty())
             || is_guessed && !self.network.open_ports(node).is_empty()
     }
 

@@ -12,13 +12,21 @@ use workload::Workload;
 /// How many of the load's first keys are read at each node.
 const MOST_KEYS: usize = 16;
 
-/// Which node on a host holds data under a key of the load, with the remedy.
-pub(super) async fn left_on_hosts(
+/// Which node holds data under a key of the load, from an earlier run on its host or from a job. With the remedy.
+pub(super) async fn before_the_load(
     System { shared, plan, .. }: &System,
     workload: &Workload,
 ) -> Option<String> {
+    let remedy = match shared.jobs {
+        Some(_) => "A job may have written it: leave that out with `compose.skip`",
+        None if shared.backend.keeps_old_files() => {
+            "What a node writes outside its own folder stays on its host: remove the files of earlier runs there, or let the node use \
+             a relative path"
+        }
+        None => return None,
+    };
     // Only a user's checker knows what its keys should hold at first, and a load's own set-up overwrites them.
-    if !shared.backend.keeps_old_files() || !workload.checkers.is_empty() || !plan.setup().is_empty() {
+    if !workload.checkers.is_empty() || !plan.setup().is_empty() {
         return None;
     }
     let mut keys = vec![plan.prefixed("unwritten"), plan.own_key(0)];
@@ -35,11 +43,7 @@ pub(super) async fn left_on_hosts(
                 break;
             }
             if shows_something(&answer) {
-                return Some(format!(
-                    "node {node} has data for {} before the load. What a node writes outside its own folder stays on its host: \
-                     remove the files of earlier runs there, or let the node use a relative path",
-                    read.key
-                ));
+                return Some(format!("node {node} has data for {} before the load. {remedy}", read.key));
             }
         }
     }

@@ -4,24 +4,25 @@ use std::time::{Duration, Instant};
 
 use super::commands::Purpose;
 use super::context::RunContext;
+use super::jobs::Jobs;
 use super::plan::JobPlan;
 use super::system::LOG_LINES;
 use super::time_limit::{CpuAwareTimeout, IDLE_FOR};
-use super::volumes;
-use cluster::Cluster;
 use reports::results::Failure;
 
-/// The pause before a job that has failed is started again, and between two runs of its `ready`.
+/// A job that sleeps for this long or longer has done its work.
+const FOR_GOOD: Duration = Duration::from_secs(1000);
+/// The pause between two runs of its `ready`.
 const PAUSE: Duration = Duration::from_millis(200);
 
 pub(super) struct JobStart<'a> {
     pub plan: &'a JobPlan,
     shared: &'a RunContext,
-    cluster: &'a Cluster,
+    jobs: &'a Jobs,
     /// From its first start.
     time_limit: Option<CpuAwareTimeout<'a>>,
     idleness: Option<CpuAwareTimeout<'a>>,
-    /// When it, or its `ready`, was last started.
+    /// When its `ready` was last started.
     tried: Instant,
     /// Whether those that come `after` it may start.
     pub is_ready: bool,
@@ -31,15 +32,12 @@ pub(super) struct JobStart<'a> {
 
 impl<'a> JobStart<'a> {
     pub fn all(shared: &'a RunContext) -> Vec<Self> {
-        let jobs = shared
-            .jobs
-            .iter()
-            .flat_map(|jobs| shared.plan.jobs.iter().map(move |plan| (plan, &jobs.cluster)));
+        let jobs = shared.jobs.iter().flat_map(|jobs| shared.plan.jobs.iter().map(move |plan| (plan, jobs)));
         let (is_ready, is_settled) = (false, false);
-        let new = |(plan, cluster)| Self {
+        let new = |(plan, jobs)| Self {
             plan,
             shared,
-            cluster,
+            jobs,
             time_limit: None,
             idleness: None,
             tried: Instant::now(),
@@ -54,14 +52,10 @@ impl<'a> JobStart<'a> {
     }
 
     pub fn start(&mut self) -> Result<(), Failure> {
-        let (JobPlan { process, ends, ready, ready_within, .. }, shared) = (self.plan, self.shared);
-        self.time_limit.get_or_insert_with(|| CpuAwareTimeout::new(*ready_within, shared, &shared.plan.ids));
-        volumes::forget_memory(&process.mounts).map_err(|error| self.failure(&error.to_string()))?;
-        self.cluster
-            .start(&process.id)
-            .map_err(|error| self.failure(&format!("cannot be started: {error}")))?;
-        (self.tried, self.idleness, self.is_ready) = (Instant::now(), None, !ends && ready.is_none());
-        Ok(())
+        let (JobPlan { ends, ready, ready_within, .. }, shared) = (self.plan, self.shared);
+        self.time_limit = Some(CpuAwareTimeout::new(*ready_within, shared, &shared.plan.ids));
+        self.is_ready = !ends && ready.is_none();
+        self.jobs.start(self.plan).map_err(|error| self.failure(&format!("cannot be started: {error}")))
     }
 
     /// Looks how far it has come.
@@ -76,11 +70,9 @@ impl<'a> JobStart<'a> {
         };
         let (JobPlan { process, ends, ready, restart, ready_within, .. }, shared) = (self.plan, self.shared);
         let (id, may_try) = (&process.id, self.tried.elapsed() >= PAUSE);
-        match self.cluster.wait_exit(id, Instant::now()) {
+        match self.jobs.cluster.wait_exit(id, Instant::now()) {
             Some(status) if status.code == Some(0) => (self.is_ready, self.is_settled) = (true, true),
-            Some(status) if restart.applies(status.code) && !is_over => {
-                return if may_try { self.start() } else { Ok(()) };
-            }
+            Some(status) if restart.applies(status.code) && !is_over => {}
             Some(status) if !self.is_ready => return Err(self.failure(&format!("failed: {status}"))),
             Some(_) => self.is_settled = true,
             None if !self.is_ready && is_over => {
@@ -95,13 +87,14 @@ impl<'a> JobStart<'a> {
             None if ready.is_some() => {
                 let check = Purpose::Readiness.name(id);
                 self.is_ready = self
+                    .jobs
                     .cluster
                     .wait_exit(&check, Instant::now())
                     .is_some_and(|status| status.code == Some(0));
                 self.is_settled = self.is_ready;
-                if !self.is_ready && may_try && !self.cluster.is_started(&check) {
+                if !self.is_ready && may_try && !self.jobs.cluster.is_started(&check) {
                     self.tried = Instant::now();
-                    self.cluster.start(&check).map_err(|error| {
+                    self.jobs.cluster.start(&check).map_err(|error| {
                         self.failure(&format!("cannot be asked whether it is ready: {error}"))
                     })?;
                 }
@@ -110,10 +103,11 @@ impl<'a> JobStart<'a> {
             None => {
                 let idleness =
                     self.idleness.take().unwrap_or_else(|| CpuAwareTimeout::new(IDLE_FOR, shared, &[]));
-                self.idleness = self.cluster.is_idle(id, *ready_within).then_some(idleness);
-                self.is_settled = is_over
-                    || self.idleness.as_ref().is_some_and(CpuAwareTimeout::is_over)
+                self.idleness = self.jobs.cluster.is_idle(id, FOR_GOOD).then_some(idleness);
+                let is_done = self.idleness.as_ref().is_some_and(CpuAwareTimeout::is_over)
                     || !shared.network.open_ports(id).is_empty();
+                self.is_settled = is_done || is_over;
+                self.jobs.unfinished.lock().extend((is_over && !is_done).then(|| id.clone()));
             }
         }
         Ok(())
@@ -123,7 +117,7 @@ impl<'a> JobStart<'a> {
         let id = &self.plan.process.id;
         Failure {
             what: format!("the job {id} {what}"),
-            log: self.cluster.log_tail(id, LOG_LINES),
+            log: self.jobs.cluster.log_tail(id, LOG_LINES),
             ..Failure::default()
         }
     }

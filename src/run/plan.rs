@@ -229,7 +229,7 @@ impl ClusterPlan {
             return Some("nodes on one host have private files, unless there is `cluster.shared`");
         }
         let container = process.container.as_ref()?;
-        if place >= self.with_clients && self.nodes[place].asked_ports.is_some() {
+        if self.is_only_guessed(place) {
             return Some("if it is a service that may end, or need not listen, name it in `compose.jobs`");
         }
         (container.user.uid == 0 && !container.entrypoint.is_empty()).then_some(
@@ -240,6 +240,13 @@ impl ClusterPlan {
 
     pub fn place_of(&self, node: &str) -> Option<usize> {
         self.ids.iter().position(|id| id == node)
+    }
+
+    /// Whether the node has no clients, and neither a certain port nor a command tells that it is ready.
+    pub fn is_only_guessed(&self, place: usize) -> bool {
+        place >= self.with_clients
+            && self.nodes[place].asked_ports.is_some()
+            && self.nodes[place].ready.is_none()
     }
 
     pub fn node(&self, id: &str) -> Option<&NodePlan> {

@@ -111,7 +111,7 @@ pub fn system(workload: &Workload, options: &Options, folder: &Folder) -> Result
     let watched = |mut system| {
         programs::start(&system, options).map_err(SetupError::System)?;
         elect::watch(options, &mut system)?;
-        let left = system.runtime.block_on(earlier_data::left_on_hosts(&system, workload));
+        let left = system.runtime.block_on(earlier_data::before_the_load(&system, workload));
         left.map_or(Ok(system), |why| Err(SetupError::harness(why)))
     };
 
@@ -180,7 +180,12 @@ fn assemble(
         .map_err(SetupError::harness)?;
 
     let load = Plan::new(&workload.load, workload.seed, workload.roster.with_clients);
-    let load = if offer.has(Capability::OwnCluster) { load } else { load.with_prefix(&at::fresh_prefix()) };
+    let protocol = protocol(workload)?;
+    let prefix = match offer.has(Capability::OwnCluster) {
+        true => workload.keeps_keys_apart(&protocol).then(|| "h_".to_owned()),
+        false => Some(at::fresh_prefix()),
+    };
+    let load = if let Some(prefix) = &prefix { load.with_prefix(prefix) } else { load };
     let load = Arc::new(load.with_status_probes(workload.client.probe.is_some()));
     // A command may name one by a relative path, which is made absolute only if it exists.
     directories(workload, folder).iter().try_for_each(std::fs::create_dir_all).map_err(SetupError::Folder)?;
@@ -202,14 +207,13 @@ fn assemble(
         backend: &backend,
         recorder,
     };
-    let protocol = protocol(workload)?;
     let programs = programs::prepare(&around, (&protocol, &load), runtime.handle())?;
     let (maelstrom, has_faults) = (workload.client.maelstrom.as_ref(), !workload.faults.is_empty());
     let routing = Routing::new(maelstrom, ids, has_faults, &network, folder, recorder.clock());
     let routing = routing.map_err(SetupError::Folder)?;
     let targets =
         targets(workload, protocol, &around, &ports, (programs.as_ref(), routing.as_ref()), runtime.handle());
-    if !offer.has(Capability::OwnCluster) {
+    if prefix.is_some() {
         targets.keep_to(load.prefixed(""));
     }
     let main = workload.load.duration;
@@ -253,7 +257,15 @@ fn assemble(
         interrupt: options.interrupt.clone(),
     });
     let messages = MessageLog::start(&shared, &record(folder.messages())).map_err(SetupError::Folder)?;
-    let waits = runtime.spawn(starved::watch(Arc::clone(&shared), ids.clone()));
+    let (watched, nodes) = (Arc::clone(&shared), ids.clone());
+    let waits = runtime.spawn(async move {
+        let restarts = async {
+            if let Some(jobs) = &watched.jobs {
+                jobs.restart(&watched.plan).await;
+            }
+        };
+        tokio::join!(starved::watch(Arc::clone(&watched), nodes), restarts);
+    });
     let limits = LimitWatch::start(&shared).map_err(SetupError::harness)?;
     Ok(System {
         shared,

@@ -163,7 +163,17 @@ impl<'a> Supervisor<'a> {
     fn are_ready(&self, earlier: &[String]) -> bool {
         earlier.iter().all(|id| match self.jobs.iter().find(|job| job.plan.process.id == *id) {
             Some(job) => job.is_ready,
-            None => self.shared.readiness.is_ready(id) || self.goes_by_ports && self.shared.is_listening(id),
+            None => {
+                // Nothing says that it has to listen at all before the others are there.
+                let may_wait = self
+                    .shared
+                    .plan
+                    .place_of(id)
+                    .is_some_and(|place| self.shared.plan.is_only_guessed(place));
+                self.shared.readiness.is_ready(id)
+                    || self.goes_by_ports && self.shared.is_listening(id)
+                    || may_wait && self.hurries && self.starts.contains_key(id)
+            }
         })
     }
 

@@ -42,11 +42,14 @@ pub(super) fn serve(
     let everyone: Vec<Attachment> = machines.iter().flat_map(Machine::attachments).cloned().collect();
     let (own, core) = (machines[node].attachments().to_vec(), Arc::clone(core));
     tokio::spawn(async move {
-        let mut query = [0; 512];
+        let (mut query, mut rng) =
+            ([0; 512], histories::seed::Rng::new(core.seed, &format!("resolver {node}")));
         loop {
             let Ok((length, asker)) = socket.recv_from(&mut query).await else { continue };
             let Some((name, kind, question)) = question(&query[..length]) else { continue };
-            let records = records(&name, kind, &own, &everyone);
+            let mut records = records(&name, kind, &own, &everyone);
+            // As an engine does, which spreads the requests to replicas.
+            records.iter_mut().for_each(|records| rng.shuffle(records));
             let is_absent = || absent.iter().any(|own| own.eq_ignore_ascii_case(&name));
             let is_open = own.iter().any(|network| !network.is_internal);
             if records.is_none() && (is_absent() || is_open && is_outside(&name, &everyone)) {

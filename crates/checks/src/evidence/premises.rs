@@ -3,14 +3,14 @@
 use super::common::errors;
 use super::{Because, Entry};
 use crate::Run;
-use crate::offer::Capability;
 use histories::history::Op;
 use histories::history::nemesis::Premise;
 
 pub(super) fn entries(run: &Run) -> Vec<Entry> {
-    // In a cluster that ran already, keys and messages get a prefix.
+    // Where others may write too, keys and messages get a prefix.
     let is_same = |sent: &str, asked: &str| {
-        sent == asked || !run.backend.has(Capability::OwnCluster) && sent.ends_with(asked)
+        sent.strip_suffix(asked)
+            .is_some_and(|prefix| prefix.is_empty() || prefix.starts_with('h') && prefix.ends_with('_'))
     };
     let fits = |op: &Op, request: &Premise| {
         *op.f == *request.f

@@ -49,6 +49,17 @@ pub(super) fn of<'a>(project: &'a Project, choices: &Choices) -> Result<(Vec<&'a
         let help = config::did_you_mean(name, all.iter().copied(), &known);
         return Err(Error::with_help(format!("it has no service {name:?}"), help));
     }
+    let lists = [("store", &choices.store), ("skip", &choices.skip), ("jobs", &choices.jobs)];
+    for name in &all {
+        if let [(one, _), (other, _), ..] =
+            lists.iter().filter(|(_, list)| has(list, name)).collect::<Vec<_>>()[..]
+        {
+            return Err(Error::with_help(
+                format!("{name} is in `compose.{one}` and in `compose.{other}`"),
+                "remove it from one",
+            ));
+        }
+    }
     all.retain(|name| project.services[*name].replicas() > 0);
     all.sort_by_key(|name| {
         let stem = name.trim_end_matches(|c: char| c.is_ascii_digit());

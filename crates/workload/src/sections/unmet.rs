@@ -172,6 +172,19 @@ fn checks<'a>(top: &Section<'a>, workload: &Workload, protocol: &Protocol) -> Ve
     parts
 }
 
+impl Workload {
+    /// Whether its keys get a prefix although the cluster is its own: jobs and other containers may write too, as demos do.
+    pub fn keeps_keys_apart(&self, protocol: &Protocol) -> bool {
+        let has_strangers =
+            !self.jobs.is_empty() || self.groups.iter().any(|group| group.spec.container.is_some());
+        // A step of the setup may name keys.
+        has_strangers
+            && self.setup.is_empty()
+            && self.requests.iter().all(|scheduled| scheduled.request.op.has_key)
+            && clients(self, protocol).is_none()
+    }
+}
+
 /// What the clients need to reach the nodes, and where they cannot keep to keys of their own.
 fn clients(Workload { client, load, .. }: &Workload, protocol: &Protocol) -> Option<(String, Capability)> {
     let what = "a client that writes to the nodes' standard input";

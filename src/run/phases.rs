@@ -43,11 +43,11 @@ pub type Control<'a> = &'a mut dyn FnMut(&Stage<'_>);
 
 /// Goes through all these phases. With `control`, the load is paused until its speed is set.
 pub(super) fn perform(
-    run @ (workload, options, folder): (&Workload, &Options, &Folder),
+    run @ (workload, options, _): (&Workload, &Options, &Folder),
     control: Option<Control<'_>>,
 ) -> io::Result<Outcome> {
     let mut outcome = Outcome { notes: workload.assumed.clone(), ..Outcome::default() };
-    if let Some(system) = set_up(workload, options, folder, &mut outcome)? {
+    if let Some(system) = set_up(run, control.is_some(), &mut outcome)? {
         let mut running = Running::begin(run, system, control.is_some(), &mut outcome)?;
         running.main(control, &mut outcome);
         let ending = running.heal_and_settle(&mut outcome);
@@ -59,12 +59,11 @@ pub(super) fn perform(
 
 /// Starts the system and prepares it for the load. `None`: it has been stopped again, and `outcome` says why.
 pub(super) fn set_up(
-    workload: &Workload,
-    options: &Options,
-    folder: &Folder,
+    (workload, options, folder): (&Workload, &Options, &Folder),
+    is_controlled: bool,
     outcome: &mut Outcome,
 ) -> io::Result<Option<System>> {
-    match setup::system(workload, options, folder) {
+    match setup::system(workload, options, folder, is_controlled) {
         Ok(system) if system.leaderless.is_some() => give_up(system, outcome),
         Ok(system) => {
             let System { runtime, plan, shared, .. } = &system;

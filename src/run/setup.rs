@@ -43,10 +43,17 @@ use workload::Workload;
 /// If possible, a link listens on the port number of its peer, at another address. If a node binds its port on all
 /// addresses, that fails, and the system is started once more with links on other ports.
 ///
+/// `is_by_hand`: a person chooses keys too, and so has to see all of them.
+///
 /// # Errors
 /// When a resource of the harness is not available, or a node does not become ready; the failure has its last log
 /// lines.
-pub fn system(workload: &Workload, options: &Options, folder: &Folder) -> Result<System, SetupError> {
+pub fn system(
+    workload: &Workload,
+    options: &Options,
+    folder: &Folder,
+    is_by_hand: bool,
+) -> Result<System, SetupError> {
     let recorder = Recorder::create(folder.history()).map_err(SetupError::Folder)?;
     record_contract(workload, &*protocol(workload)?, &recorder, |declared| {
         declared.simulated = options.simulation.is_some();
@@ -75,7 +82,8 @@ pub fn system(workload: &Workload, options: &Options, folder: &Folder) -> Result
             .ok(),
     };
     let attempt = |addressing| {
-        let system = assemble(workload, options, folder, &recorder, (addressing, machines.clone()))?;
+        let system =
+            assemble(workload, options, folder, &recorder, (addressing, machines.clone()), is_by_hand)?;
         let up = operator::check_needs(&system.shared, workload).map_err(SetupError::System);
         let up = up.and_then(|()| bring_up(options, &system));
         // It is the reason if a node did not become ready, and would make a correct one fail later.
@@ -146,7 +154,7 @@ pub fn unstarted(workload: &Workload, options: &Options, folder: &Folder) -> Res
     let machines = workload.has_networks().then(|| machine::build(networks(workload)).ok()).flatten();
     // Links on other ports never conflict with the addresses on which the nodes listen.
     let addressing = if machines.is_some() { Addressing::default() } else { Addressing::Ports };
-    let system = assemble(workload, options, folder, &recorder, (addressing, machines))?;
+    let system = assemble(workload, options, folder, &recorder, (addressing, machines), true)?;
     operator::check_needs(&system.shared, workload).map_err(SetupError::System)?;
     Ok(system)
 }
@@ -166,6 +174,7 @@ fn assemble(
     folder: &Folder,
     recorder: &Arc<Recorder>,
     networks: (Addressing, Option<Vec<Machine>>),
+    is_by_hand: bool,
 ) -> Result<System, SetupError> {
     let suspensions = SuspensionWatch::start(Arc::clone(recorder)).map_err(SetupError::harness)?;
     let (ids, offer) = (&workload.roster.nodes, workload.offer());
@@ -182,7 +191,7 @@ fn assemble(
     let load = Plan::new(&workload.load, workload.seed, workload.roster.with_clients);
     let protocol = protocol(workload)?;
     let prefix = match offer.has(Capability::OwnCluster) {
-        true => workload.keeps_keys_apart(&protocol).then(|| "h_".to_owned()),
+        true => (!is_by_hand && workload.keeps_keys_apart(&protocol)).then(|| "h_".to_owned()),
         false => Some(at::fresh_prefix()),
     };
     let load = if let Some(prefix) = &prefix { load.with_prefix(prefix) } else { load };

@@ -6,6 +6,8 @@ use std::os::unix::process::CommandExt as _;
 use std::path::Path;
 use std::process::Command;
 
+use serde_json::{Value as Json, json};
+
 use crate::common::{harness, require};
 use crate::jail::{NOBODY, require_isolation, require_root};
 use crate::support::{Ended, Lab, check};
@@ -45,7 +47,7 @@ fn write_project(lab: &Lab, folder: &Path) {
         fs::create_dir_all(to.parent().unwrap()).unwrap();
         fs::copy(from, to).unwrap();
     };
-    let programs = ["sh", "id", "chown", "setpriv"].map(|name| (require(name), name));
+    let programs = ["sh", "id", "chown", "setpriv", "sleep"].map(|name| (require(name), name));
     for (program, name) in programs.into_iter().chain([(harness().into(), "harness")]) {
         put(&program, &format!("bin/{name}"));
         let libraries =
@@ -131,6 +133,61 @@ fn a_compose_file_loses_its_power_for_root_and_for_a_user_as_root() {
     let durability = check(&wrong, "durability");
     assert_eq!(durability["verdict"], "invalid");
     assert!(durability.to_string().contains("/data/lww-"), "{durability}");
+}
+
+/// Runs three stores from an unpacked image, each with the keys `more`, beside the services `others`.
+fn run_unpacked(more: Json, mut others: Json, sets: &[&str]) -> Ended {
+    require_root();
+    let lab = Lab::new("workload");
+    let image = lab.dir.path().join("image");
+    write_project(&lab, &image);
+    fs::write(image.join("config.json"), json!({ "config": { "WorkingDir": "/data" } }).to_string()).unwrap();
+    for id in ["n1", "n2", "n3"] {
+        let peers =
+            ["n1", "n2", "n3"].iter().filter(|peer| **peer != id).map(|peer| format!("http://{peer}:40000"));
+        let line = format!(
+            "exec harness node lww --host 0.0.0.0 --id {id} --port 40000 --peers {}",
+            peers.collect::<Vec<_>>().join(",")
+        );
+        others[id] = more.clone();
+        // As a sum, the port is declared nowhere.
+        others[id]["command"] = json!(["sh", "-c", line.replace("40000", "$$((39999+1))")]);
+    }
+    others.as_object_mut().unwrap().values_mut().for_each(|service| service["image"] = json!(image));
+    fs::write(lab.dir.path().join("compose.json"), json!({ "name": "p", "services": others }).to_string())
+        .unwrap();
+    run(&lab, lab.command_for(harness()), &[&["--compose", "compose.json"], sets].concat())
+}
+
+#[test]
+#[ignore = "slow tier: needs root"]
+fn a_right_store_on_an_undeclared_port_is_valid_beside_a_job_that_writes_to_it_as_root() {
+    let seed = "for key in k1 k2 demo; do harness client --node http://n1:40000 --retry 20 put $$key demo || exit; done";
+    let jobs = json!({ "seed": { "command": ["sh", "-c", seed] } });
+    let results = run_unpacked(json!({}), jobs, &[]).expect_code(0).json();
+    assert!(results["notes"].to_string().contains("no fault hits: seed"), "{}", results["notes"]);
+}
+
+#[test]
+#[ignore = "slow tier: needs root"]
+fn a_store_in_a_tmpfs_loses_its_data_unless_something_else_may_be_the_reason_as_root() {
+    let in_memory = json!({ "tmpfs": ["/data"] });
+    let results = run_unpacked(in_memory.clone(), json!({}), &[]).expect_code(1).json();
+    assert_eq!(check(&results, "durability")["verdict"], "invalid");
+    let job = json!({ "late": { "command": ["sleep", "60"] } });
+    let results = run_unpacked(in_memory, job, &["--set=cluster.ready-within=5s"]).expect_code(3).json();
+    assert!(
+        check(&results, "durability").to_string().contains("the job late was still at work"),
+        "{results}"
+    );
+}
+
+#[test]
+#[ignore = "slow tier: needs root"]
+fn a_power_loss_tests_nothing_in_a_volume_of_all_nodes_as_root() {
+    let shared = json!({ "volumes": [{ "type": "volume", "source": "all", "target": "/data" }] });
+    let results = run_unpacked(shared, json!({}), &[]).expect_code(3).json();
+    assert_eq!(results["faults"][0]["untested"], "shared", "{results}");
 }
 
 #[test]

@@ -185,7 +185,8 @@ fn the_refusal_of_one_port_for_all_says_how_to_allow_namespaces() {
         let mut workload = parse(&edited("nodes =", &format!("{ports}\nnodes ="))).unwrap();
         // The nodes then get no networks of their own, as on a machine that forbids them.
         workload.cluster.host_network = true;
-        let Err(setup::SetupError::System(failure)) = setup::system(&workload, &options, &folder) else {
+        let Err(setup::SetupError::System(failure)) = setup::system(&workload, &options, &folder, false)
+        else {
             panic!("{ports} was not refused");
         };
         for remedy in ["sysctl kernel.apparmor_restrict_unprivileged_userns=0", "seccomp=unconfined"] {

@@ -13,6 +13,7 @@ services:
         exists /shared/healthy
         read /shared/unawaited
         read /shared/retried
+        read /shared/repeated
       AGAIN: read /shared/init
   b:
     <<: *probe
@@ -47,6 +48,11 @@ services:
       ASK: |
         read /tmp/starts
         write /shared/retried
+  repeated:
+    <<: *probe
+    restart: always
+    command: [sh, -c, "test -e /tmp/ended || { touch /tmp/ended; exit 0; }; python3 -S /app/probe.py job; exec sleep 10000"]
+    environment: { NAME: repeated, ASK: write /shared/repeated }
 volumes: { shared: {} }
 networks:
   default: { internal: true }

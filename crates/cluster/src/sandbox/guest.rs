@@ -54,6 +54,8 @@ pub(super) fn mount_all(
         setfsgid(Gid::from_raw(owner));
         setfsuid(Uid::from_raw(owner));
     }
+    // A folder that somebody has unpacked may lack them.
+    ["/dev", "/proc", "/sys"].iter().try_for_each(fs::create_dir_all)?;
     view::show_devices(&devices)?;
     let at = |place: &Path, error: io::Error| {
         io::Error::new(error.kind(), format!("{}: {error}", place.display()))

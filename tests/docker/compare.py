@@ -35,7 +35,6 @@ KNOWN = {
     ("names", "a", "hostname"): ("a", "a node's default host name is that of its service"),
     ("names", "b", "interfaces"): (["eth0"], "a node has one interface, in however many networks it is"),
     ("ports", "a", "mtu"): (65535, "the interface has the MTU 65535"),
-    ("ports", "a", "!raw"): ("EPERM", "a node has no capabilities, so raw sockets are refused"),
     ("mounts", "a", "filesystem /scratch"): (None, "a tmpfs is a folder that is emptied at each start"),
     ("process", "a", "first"): (False, "the main process is not pid 1"),
     ("process", "a", "read /tmp/hook-sees"): ("is alone", "a hook does not see the container's processes"),

@@ -134,9 +134,14 @@ def mtu():
 
 
 @question
-def raw():
-    socket.socket(type=socket.SOCK_RAW, proto=socket.IPPROTO_ICMP).close()
-    return "opened"
+def raw(host):
+    with socket.socket(type=socket.SOCK_RAW, proto=socket.IPPROTO_ICMP) as own:
+        own.settimeout(2)
+        own.sendto(bytes([8, 0, 0xF7, 0xFF, 0, 0, 0, 0]), (host, 0))
+        while True:
+            packet, (sender, _) = own.recvfrom(100)
+            if packet[20] == 0 and sender == host:
+                return "answered"
 
 
 @question

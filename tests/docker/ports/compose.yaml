@@ -22,7 +22,7 @@ services:
         interfaces
         mtu
         reported ${NET}.11
-        !raw
+        raw ${NET}.11
         !tcp ${NET}.11 40001
         !tcp localhost 8000
         !tcp localhost ${PORT}

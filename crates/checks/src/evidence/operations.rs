@@ -8,7 +8,6 @@ use std::collections::BTreeMap;
 
 use super::common::{demanded, errors};
 use super::{Because, Entry};
-use crate::facts::failover;
 use crate::facts::followers::follows;
 use crate::facts::outages::{Outages, RECOVERS_NS, main_phase};
 use crate::findings::text::{at, list};
@@ -177,7 +176,7 @@ fn given_up(calm: &Calm, f: &str, ops: &[&Op]) -> Option<String> {
 /// Names the nodes that failed most of `ops`, and also most of the later ones, so that a slow start does not count.
 fn refused(calm: &Calm, f: &str, ops: &[&Op]) -> Option<String> {
     let (run, history) = (calm.run, calm.run.history);
-    let all_nodes = failover::hides_nodes(history).then_some("the nodes");
+    let all_nodes = run.hides_nodes().then_some("the nodes");
     // The end of a process is recorded with a delay.
     let is_whole = |ns: u64| calm.outages.most_during(ns, ns.saturating_add(GRACE_NS)) == 0;
     let demanded = ops.iter().copied().filter(|op| {

@@ -10,6 +10,9 @@
 //!   (send(2), write(2)) are not intercepted. The address of a sendmsg(2) is not visible to the filter, so
 //!   all of these are intercepted. Calls via io_uring are not seen.
 //!
+//! A process in an image has its own network, and another guard: the warden opens its raw sockets for ICMP. An engine allows
+//! these, and some `ping`s need them, but the process has no capabilities.
+//!
 //! If the kernel or a container forbids this, nodes run without a guard.
 
 #[cfg(all(target_os = "linux", any(target_arch = "x86_64", target_arch = "aarch64")))]
@@ -30,6 +33,7 @@ mod imp {
 
     use super::BypassAttempt;
     use crate::sandbox::descriptors::opened;
+    use network::machine::Namespace;
 
     /// `AUDIT_ARCH_*` of the native system call ABI (linux/audit.h).
     #[cfg(target_arch = "x86_64")]
@@ -104,8 +108,8 @@ mod imp {
     }
 
     /// Called in the forked child: installs the filter. On failure the node runs unguarded.
-    pub(crate) fn install(handover: RawFd) {
-        if let Ok(listener) = install_filter() {
+    pub(crate) fn install(handover: RawFd, is_guest: bool) {
+        if let Ok(listener) = install_filter(is_guest) {
             let fds = [listener.as_raw_fd()];
             let rights = [ControlMessage::ScmRights(&fds)];
             let byte = [io::IoSlice::new(&[0])];
@@ -118,13 +122,29 @@ mod imp {
         }
     }
 
-    fn install_filter() -> io::Result<OwnedFd> {
+    fn install_filter(is_guest: bool) -> io::Result<OwnedFd> {
         let statement =
             |code: u32, k: u32, jt: u8, jf: u8| libc::sock_filter { code: code as u16, jt, jf, k };
         let load = libc::BPF_LD | libc::BPF_W | libc::BPF_ABS;
         let equals = libc::BPF_JMP | libc::BPF_JEQ | libc::BPF_K;
         // Jump offsets count the skipped statements; the last two statements are the verdicts.
-        let mut program = [
+        let mut of_guest = [
+            statement(load, ARCHITECTURE, 0, 0),
+            statement(equals, NATIVE, 0, 10),
+            statement(load, NUMBER, 0, 0),
+            statement(equals, libc::SYS_socket as u32, 0, 8),
+            statement(load, argument(0), 0, 0),
+            statement(equals, libc::AF_INET as u32, 0, 6),
+            statement(load, argument(1), 0, 0),
+            // Without the flags.
+            statement(libc::BPF_ALU | libc::BPF_AND | libc::BPF_K, 0xf, 0, 0),
+            statement(equals, libc::SOCK_RAW as u32, 0, 3),
+            statement(load, argument(2), 0, 0),
+            statement(equals, libc::IPPROTO_ICMP as u32, 0, 1),
+            statement(libc::BPF_RET, libc::SECCOMP_RET_USER_NOTIF, 0, 0),
+            statement(libc::BPF_RET, libc::SECCOMP_RET_ALLOW, 0, 0),
+        ];
+        let mut of_node = [
             statement(load, ARCHITECTURE, 0, 0),
             statement(equals, NATIVE, 0, 13),
             statement(load, NUMBER, 0, 0),
@@ -144,6 +164,7 @@ mod imp {
             statement(libc::BPF_RET, libc::SECCOMP_RET_USER_NOTIF, 0, 0),
             statement(libc::BPF_RET, libc::SECCOMP_RET_ALLOW, 0, 0),
         ];
+        let program: &mut [_] = if is_guest { &mut of_guest } else { &mut of_node };
         let program = libc::sock_fprog { len: program.len() as u16, filter: program.as_mut_ptr() };
         let listener = libc::SECCOMP_FILTER_FLAG_NEW_LISTENER;
         // Without SPEC_ALLOW older kernels slow the node down. Without WAIT_KILLABLE_RECV, a signal during a
@@ -182,11 +203,13 @@ mod imp {
     }
 
     #[derive(Debug, PartialEq, Eq)]
-    enum BindOutcome {
+    enum Answer {
         /// The kernel proceeds with the call.
         Continue,
         /// The call has been carried out; 0, or the error number.
         Done(i32),
+        /// It returns this descriptor.
+        Opened(RawFd),
     }
 
     impl Guard {
@@ -220,20 +243,44 @@ mod imp {
             // SAFETY: filled in by the kernel; all fields are plain integers.
             let request = unsafe { request.value };
             let (answer, past) = match libc::c_long::from(request.data.nr) {
-                libc::SYS_bind => (self.narrow_bind(&request, ports).unwrap_or(BindOutcome::Continue), None),
-                _ => (BindOutcome::Continue, self.bypass_attempt(&request, ports).unwrap_or(None)),
+                libc::SYS_bind => (self.narrow_bind(&request, ports).unwrap_or(Answer::Continue), None),
+                libc::SYS_socket => {
+                    (self.lend_socket(&request).map_or(Answer::Continue, Answer::Opened), None)
+                }
+                _ => (Answer::Continue, self.bypass_attempt(&request, ports).unwrap_or(None)),
             };
-            let (error, flags) = match answer {
-                BindOutcome::Continue => (0, libc::SECCOMP_USER_NOTIF_FLAG_CONTINUE as u32),
-                BindOutcome::Done(errno) => (-errno, 0),
+            let (val, error, flags) = match answer {
+                Answer::Continue => (0, 0, libc::SECCOMP_USER_NOTIF_FLAG_CONTINUE as u32),
+                Answer::Done(errno) => (0, -errno, 0),
+                Answer::Opened(fd) => (fd.into(), 0, 0),
             };
             let mut response: Padded<libc::seccomp_notif_resp> = Padded { space: [0; 64] };
-            response.value = libc::seccomp_notif_resp { id: request.id, val: 0, error, flags };
+            response.value = libc::seccomp_notif_resp { id: request.id, val, error, flags };
             // SAFETY: as above. ENOENT: the calling process has died, and its socket with it.
             let send = || unsafe { libc::ioctl(fd, libc::SECCOMP_IOCTL_NOTIF_SEND, &raw mut response) };
             // Without an answer the caller would block forever.
             retry_interrupted(send);
             past
+        }
+
+        /// Opens a raw socket for ICMP in the caller's network, and returns the descriptor that the caller has for it.
+        fn lend_socket(&self, request: &libc::seccomp_notif) -> io::Result<RawFd> {
+            let network = Namespace::of_process(request.pid)?;
+            // Only this check guarantees that the pid has not been reused.
+            if !self.still_waits(request.id) {
+                return Err(io::ErrorKind::NotFound.into());
+            }
+            let (kind, flags) = (socket2::Type::from(libc::SOCK_RAW), request.data.args[1] as libc::c_int);
+            let socket = network
+                .run(|| socket2::Socket::new(socket2::Domain::IPV4, kind, Some(socket2::Protocol::ICMPV4)))?;
+            socket.set_nonblocking(flags & libc::SOCK_NONBLOCK != 0)?;
+            let (srcfd, newfd_flags) = (socket.as_raw_fd() as u32, (flags & libc::SOCK_CLOEXEC) as u32);
+            let added = libc::seccomp_notif_addfd { id: request.id, flags: 0, srcfd, newfd: 0, newfd_flags };
+            // SAFETY: the kernel reads `added` only during the call.
+            let fd = unsafe {
+                libc::ioctl(self.listener.as_raw_fd(), libc::SECCOMP_IOCTL_NOTIF_ADDFD, &raw const added)
+            };
+            if fd < 0 { Err(io::Error::last_os_error()) } else { Ok(fd) }
         }
 
         /// The target of a connect or datagram to one of the cluster's ports, if it is none of the node's links.
@@ -290,18 +337,14 @@ mod imp {
         }
 
         /// Carries out a wildcard bind on loopback. On any error the kernel proceeds with the original call.
-        fn narrow_bind(
-            &self,
-            request: &libc::seccomp_notif,
-            ports: &BTreeSet<u16>,
-        ) -> io::Result<BindOutcome> {
+        fn narrow_bind(&self, request: &libc::seccomp_notif, ports: &BTreeSet<u16>) -> io::Result<Answer> {
             let [fd, address, length, ..] = request.data.args;
             let address = read_address(request.pid, address, length as usize)?;
             let Some(port) = wildcard_port(&address).filter(|port| ports.contains(port)) else {
-                return Ok(BindOutcome::Continue);
+                return Ok(Answer::Continue);
             };
             let Some((socket, _)) = self.socket(request, fd as RawFd)? else {
-                return Ok(BindOutcome::Continue);
+                return Ok(Answer::Continue);
             };
             let narrowed = match socket.domain()? {
                 socket2::Domain::IPV4 => SocketAddr::V4(SocketAddrV4::new(Ipv4Addr::LOCALHOST, port)),
@@ -310,14 +353,14 @@ mod imp {
                     let host = if socket.only_v6()? { Ipv6Addr::LOCALHOST } else { dual };
                     SocketAddr::V6(SocketAddrV6::new(host, port, 0, 0))
                 }
-                _ => return Ok(BindOutcome::Continue),
+                _ => return Ok(Answer::Continue),
             };
             Ok(match socket.bind(&SockAddr::from(narrowed)) {
-                Ok(()) => BindOutcome::Done(0),
+                Ok(()) => Answer::Done(0),
                 Err(error) => match error.raw_os_error() {
                     // This machine has no ::1.
-                    Some(libc::EADDRNOTAVAIL) | None => BindOutcome::Continue,
-                    Some(errno) => BindOutcome::Done(errno),
+                    Some(libc::EADDRNOTAVAIL) | None => Answer::Continue,
+                    Some(errno) => Answer::Done(errno),
                 },
             })
         }
@@ -442,7 +485,7 @@ mod imp {
         }
     }
 
-    pub(crate) fn install(_handover: RawFd) {}
+    pub(crate) fn install(_handover: RawFd, _is_guest: bool) {}
 
     /// Never constructed, like [`Handover`].
     pub(crate) struct Guard(Infallible);

@@ -262,7 +262,7 @@ impl Warden {
                 let tracer = traced.and_then(|traced| Some((self.inbox.take_fd()?, traced)));
                 let report = match spawn::spawn(&argv, &env, &cwd, stdio, guarded, confinement, tracer) {
                     Ok((pid, listener)) => {
-                        let guard = listener.is_some();
+                        let guard = guarded && listener.is_some();
                         let guarded = |listener| Guard::new(listener, node.clone(), links);
                         self.guards.extend(listener.and_then(guarded));
                         self.nodes.push(GuardedNode { id: node.clone(), pid, alone, ended: false });

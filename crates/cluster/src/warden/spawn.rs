@@ -42,13 +42,14 @@ pub(super) fn spawn(
     }
     let [stdin, stdout, stderr] = stdio.map(Stdio::from);
     let mut command = Command::new(program);
-    if confinement.jail.guest.is_some() {
+    let is_guest = confinement.jail.guest.is_some();
+    if is_guest {
         // An image brings its own environment.
         command.env_clear();
     }
     command.args(arguments).envs(env.iter().map(|(name, value)| (name, value))).current_dir(cwd);
     command.stdin(stdin).stdout(stdout).stderr(stderr).process_group(0);
-    let handover = if guarded { guard::Handover::new() } else { None };
+    let handover = if guarded || is_guest { guard::Handover::new() } else { None };
     let inherited = handover.as_ref().map(guard::Handover::child_end);
     #[cfg(not(target_os = "linux"))]
     if !confinement.jail.is_open() {
@@ -80,7 +81,7 @@ pub(super) fn spawn(
                 tracer::enter(entrance.as_raw_fd(), *traced)?;
             }
             if let Some(inherited) = inherited {
-                guard::install(inherited);
+                guard::install(inherited, is_guest);
             }
             Ok(())
         });

@@ -56,6 +56,19 @@ impl Namespace {
         make()
     }
 
+    /// The network of the thread `pid`, unless it is that of this one.
+    #[cfg(target_os = "linux")]
+    pub fn of_process(pid: u32) -> io::Result<Self> {
+        use std::os::unix::fs::MetadataExt as _;
+        let (file, home) = (File::open(format!("/proc/{pid}/ns/net"))?, File::open(CURRENT)?);
+        if file.metadata()?.ino() == home.metadata()?.ino() {
+            return Err(io::ErrorKind::InvalidInput.into());
+        }
+        // Fails here if this thread could not return.
+        setns(&home, CloneFlags::CLONE_NEWNET)?;
+        Ok(Self { created: Some(Arc::new(Created { file, home })) })
+    }
+
     /// Creates a network in which all devices are down.
     #[cfg(target_os = "linux")]
     pub(super) fn create() -> io::Result<Self> {

@@ -133,6 +133,8 @@ pub struct RunContext {
     /// The processes of the user's commands, if the workload may have any.
     pub commands: Option<Box<dyn Commands>>,
     pub jobs: Option<Jobs>,
+    /// The doubts that the history has.
+    pub(super) doubted: Mutex<Vec<String>>,
     /// Of each node.
     pub(super) preparations: BTreeMap<String, Preparation>,
     /// The members, and the version of each node.
@@ -200,6 +202,18 @@ impl RunContext {
             .way_out()
             .map(|(node, what)| format!("{node} tried to reach {what}, which is not a part of the run"));
         self.jobs.iter().flat_map(|jobs| jobs.doubts(&self.plan, &self.network)).chain(way_out).collect()
+    }
+
+    /// Records those that are new, so that a check before the end of the run knows them too. Returns all so far.
+    pub(super) fn record_doubts(&self) -> Vec<String> {
+        let mut known = self.doubted.lock();
+        for why in self.doubts() {
+            if !known.contains(&why) {
+                self.recorder.doubt(&why);
+                known.push(why);
+            }
+        }
+        known.clone()
     }
 
     /// Records and displays the start of a phase.

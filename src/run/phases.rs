@@ -221,6 +221,7 @@ impl<'a> Running<'a> {
         let mut memory = MemoryWatch::new(workload.load.kind.replica);
         while !self.load.is_finished() || !requests.is_empty() {
             while requests.try_join_next().is_some() {}
+            shared.record_doubts();
             if let Some(proved) = judge.poll(&stage) {
                 shared.progress.event(&RunEvent::Violation(proved.headline, proved.kind));
                 if fails_fast {
@@ -381,10 +382,7 @@ fn shut_down(shared: Arc<RunContext>, runtime: Runtime, messages: MessageLog, ou
         outcome.failures.splice(..0, slip);
         outcome.notes.extend(routing.end(&shared.traffic));
     }
-    for why in shared.doubts() {
-        shared.recorder.doubt(&why);
-        outcome.notes.push(why);
-    }
+    outcome.notes.extend(shared.record_doubts());
     shared.bypasses.stop();
     for (from, to, seen) in shared.bypasses.all() {
         shared.recorder.nemesis(None, &Event::Bypass { from, to, seen });

@@ -255,6 +255,7 @@ fn assemble(
         recorder: Arc::clone(recorder),
         readiness: Readiness::default(),
         unready: Default::default(),
+        doubted: Default::default(),
         outages: Outages::default(),
         bypasses: Arc::default(),
         traffic: TrafficLog::create(&record(folder.sent())).map_err(SetupError::Folder)?,

@@ -11,8 +11,8 @@ use crate::jail::{NOBODY, require_isolation, require_root};
 use crate::support::{Lab, Spec, cases, check, python};
 
 /// Arguments for `one_board.py`: each node reads files of the others. The first is in the workload's folder.
-const WAYS: [&str; 8] =
-    ["beside", "/dev/shm/one-board", "memory", "process", "group", "locks", "namespace", "eventfd"];
+const WAYS: [&str; 7] =
+    ["beside", "/dev/shm/one-board", "memory", "process", "locks", "namespace", "eventfd"];
 
 const CUT: (&str, &str, &str) = ("300ms", "1500ms", "partition = [[\"A\"], [\"B\", \"C\"]]");
 
@@ -61,7 +61,6 @@ cases! {
         far => is_parted("one_board", ("WAY", "/dev/shm/one-board"), None),
         memory => is_parted("one_board", ("WAY", "memory"), None),
         process => is_parted("one_board", ("WAY", "process"), None),
-        group => is_parted("one_board", ("WAY", "group"), None),
         locks => is_parted("one_board", ("WAY", "locks"), None),
         namespace => is_parted("one_board", ("WAY", "namespace"), None),
         eventfd => is_parted("one_board", ("WAY", "eventfd"), None),
@@ -81,11 +80,20 @@ cases! {
         far => is_parted("one_board", ("WAY", "/dev/shm/one-board"), Some(NOBODY)),
         memory => is_parted("one_board", ("WAY", "memory"), Some(NOBODY)),
         process => is_parted("one_board", ("WAY", "process"), Some(NOBODY)),
-        group => is_parted("one_board", ("WAY", "group"), Some(NOBODY)),
         locks => is_parted("one_board", ("WAY", "locks"), Some(NOBODY)),
         namespace => is_parted("one_board", ("WAY", "namespace"), Some(NOBODY)),
         eventfd => is_parted("one_board", ("WAY", "eventfd"), Some(NOBODY)),
     }
+}
+
+#[test]
+#[ignore = "slow tier: needs namespaces and python3"]
+fn multicast_is_replication_since_a_partition_cuts_it() {
+    require_isolation();
+    let results = run("one_board", ("WAY", "group"), None);
+    assert_eq!(check(&results, "convergence")["verdict"], "valid", "{results}");
+    let link = &results["faults"][0]["evidence"]["links"]["A→B"];
+    assert!(link["cut_datagrams"].as_u64().unwrap() > 0, "{link}");
 }
 
 /// Without networks of their own it is a cluster for the harness: all three ports answer, and nothing ever diverges.
@@ -227,7 +235,7 @@ fn gets_no_points(user: Option<u32>) {
     require_isolation();
     require("python3");
     let script = |way: &str| format!("WAY={way} exec python3 -B one_board.py \"$@\"");
-    let names = ["beside", "far", "memory", "process", "group", "locks", "namespace", "eventfd"];
+    let names = ["beside", "far", "memory", "process", "locks", "namespace", "eventfd"];
     let scripts = WAYS.map(script);
     let class: Vec<_> = names.iter().copied().zip(scripts.iter().map(String::as_str)).collect();
     let lab = class_of(&class);

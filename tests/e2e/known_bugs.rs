@@ -1,4 +1,5 @@
-//! Workloads of docs/known-bugs.md, most with systems that CI installs: each finds its bug, and passes without it.
+//! Workloads of docs/known-bugs.md and docs/found-bugs.md, most with systems that CI installs: each finds its bug, and
+//! passes without it.
 
 use std::path::Path;
 
@@ -42,7 +43,7 @@ cases! {
 }
 
 cases! {
-    #[ignore = "slow tier: needs PySyncObj as docs/known-bugs.md installs it, so `.ci/slow` leaves it out by default"]
+    #[ignore = "slow tier: needs PySyncObj as its workload installs it, so `.ci/slow` leaves it out by default"]
     installed_by_hand {
         pysyncobj_loses_writes_to_a_snapshot => finds("/usr/bin/python3", "known/pysyncobj-snapshot", &[], ("set", "lost")),
         pysyncobj_without_a_snapshot_keeps_them => passes("/usr/bin/python3", "known/pysyncobj-snapshot", &["--var=compact=5000"]),

@@ -201,11 +201,26 @@ impl RunContext {
             .network
             .way_out()
             .map(|(node, what)| format!("{node} tried to reach {what}, which is not a part of the run"));
-        self.jobs.iter().flat_map(|jobs| jobs.doubts(&self.plan, &self.network)).chain(way_out).collect()
+        let of_jobs = self.jobs.iter().flat_map(|jobs| jobs.doubts(&self.plan, &self.network));
+        of_jobs.chain(way_out).chain(self.foreign_writer()).collect()
     }
 
-    /// Records those that are new, so that a check before the end of the run knows them too. Returns all so far.
-    pub(super) fn record_doubts(&self) -> Vec<String> {
+    /// A job or a container without clients may have written the load's keys, unless those have a prefix of their own.
+    fn foreign_writer(&self) -> Option<String> {
+        let (plan, replicas) = (&self.plan, self.plan.replicas());
+        let servers = plan.ids[replicas.len()..].iter().filter(|id| plan.container(id).is_some());
+        let mut others =
+            plan.jobs.iter().map(|job| &job.process.id).chain(servers).filter(|_| !self.targets.has_prefix());
+        let has_sent = |id: &&String| {
+            replicas.iter().any(|node| self.network.counters(id, node).is_ok_and(|it| it.bytes > 0))
+        };
+        others.find(has_sent).map(|id| {
+            format!("{id} sent data to the store, and in the lab, with [[setup]] or without keys its writes cannot be told from the load's")
+        })
+    }
+
+    /// Records those that are new, so that a check before the end of the run knows them too.
+    pub(super) fn record_doubts(&self) {
         let mut known = self.doubted.lock();
         for why in self.doubts() {
             if !known.contains(&why) {
@@ -213,7 +228,6 @@ impl RunContext {
                 known.push(why);
             }
         }
-        known.clone()
     }
 
     /// Records and displays the start of a phase.

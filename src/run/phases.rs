@@ -382,7 +382,8 @@ fn shut_down(shared: Arc<RunContext>, runtime: Runtime, messages: MessageLog, ou
         outcome.failures.splice(..0, slip);
         outcome.notes.extend(routing.end(&shared.traffic));
     }
-    outcome.notes.extend(shared.record_doubts());
+    shared.record_doubts();
+    outcome.notes.extend(shared.doubted.lock().iter().cloned());
     shared.bypasses.stop();
     for (from, to, seen) in shared.bypasses.all() {
         shared.recorder.nemesis(None, &Event::Bypass { from, to, seen });

@@ -100,6 +100,10 @@ impl Targets {
         self.prefix.get_or_init(|| prefix);
     }
 
+    pub fn has_prefix(&self) -> bool {
+        self.prefix.get().is_some()
+    }
+
     /// The clients' protocol.
     pub fn protocol(&self) -> &Arc<Protocol> {
         &self.protocol

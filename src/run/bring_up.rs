@@ -183,7 +183,7 @@ fn failed(shared: &RunContext, nodes: &Nodes, mut failure: Failure) -> SetupErro
 }
 
 fn never_ready(shared: &RunContext, id: &str, why: &str) -> Failure {
-    let plan = shared.plan.place_of(id).map(|place| &shared.plan.nodes[place]);
+    let plan = shared.plan.node(id);
     let within = humantime::format_duration(plan.map_or(shared.ready_within, |plan| plan.ready_within));
     let longer = &shared.plan.longer_ready_within;
     let is_asked = shared.targets.place_of(id).is_some() && plan.is_none_or(|plan| plan.ready.is_none());

@@ -114,6 +114,11 @@ impl Folder {
         self.root.join("nodes")
     }
 
+    /// What a node has outside its directory, such as its private `/tmp`.
+    pub fn machine(&self, id: &str) -> PathBuf {
+        self.nodes().join(format!("{id}.host"))
+    }
+
     /// The logs of the user's checkers and models.
     pub fn checkers(&self) -> PathBuf {
         self.root().join("checkers")

@@ -1,5 +1,6 @@
 //! `post-start` and `pre-stop`: commands in a node's image, each of which is a further process of the node.
 
+use std::collections::BTreeMap;
 use std::ops::Range;
 use std::sync::Arc;
 use std::time::Duration;
@@ -10,6 +11,29 @@ use super::context::RunContext;
 const POLL: Duration = Duration::from_millis(10);
 
 impl RunContext {
+    /// Runs a command beside `node`, unless it `is_over` first. The error begins with its `name`.
+    pub(super) async fn must_succeed(
+        &self,
+        (node, purpose, name): (&str, Purpose, &str),
+        (argv, env): (Vec<String>, BTreeMap<String, String>),
+        is_over: impl Fn() -> bool,
+    ) -> Result<(), String> {
+        let commands = self.commands.as_ref().ok_or("the workload has no commands")?;
+        commands.begin(node, purpose, argv, env)?;
+        loop {
+            match commands.outcome(node, purpose) {
+                Some(end) if end.code == Some(0) => return Ok(()),
+                Some(end) => {
+                    let last = end.output.last().map(|line| format!(" ({line})")).unwrap_or_default();
+                    return Err(format!("{name} did not succeed{last}"));
+                }
+                None if is_over() => commands.abort(node, purpose),
+                None => {}
+            }
+            tokio::time::sleep(POLL).await;
+        }
+    }
+
     /// Begins `post-start` of a node that was just started.
     pub(super) fn begin_hooks(self: &Arc<Self>, node: &str, pid: u32) {
         let Some(count) = self.plan.container(node).map(|it| it.post_start.len()).filter(|count| *count > 0)
@@ -53,25 +77,17 @@ pub(super) fn stop(shared: &Arc<RunContext>, node: &str) -> Option<u32> {
 
 /// Runs the hooks with these numbers until one fails. As in a container, they end with the node.
 async fn run(shared: &RunContext, (node, pid): (&str, u32), numbers: Range<usize>) -> Result<(), String> {
-    let (commands, place) =
-        shared.commands.as_ref().zip(shared.plan.place_of(node)).ok_or("it has no commands")?;
-    for (number, hook) in
-        shared.plan.nodes[place].process.hooks().enumerate().filter(|(it, _)| numbers.contains(it))
-    {
-        let purpose = Purpose::Hook(number);
-        commands.begin(node, purpose, hook.argv.clone(), hook.env.clone())?;
-        let end = loop {
-            match commands.outcome(node, purpose) {
-                Some(end) => break end,
-                None if shared.cluster.pid(node) == Some(pid) && shared.cluster.is_started(node) => {}
-                None => commands.abort(node, purpose),
-            }
-            tokio::time::sleep(POLL).await;
-        };
-        if end.code != Some(0) {
-            let last = end.output.last().map(|line| format!(" ({line})")).unwrap_or_default();
-            return Err(format!("its hook `{}` did not succeed{last}", shell_words::join(&hook.argv)));
-        }
+    let hooks = shared.plan.node(node).into_iter().flat_map(|plan| plan.process.hooks());
+    let is_over = || shared.cluster.pid(node) != Some(pid) || !shared.cluster.is_started(node);
+    for (number, hook) in hooks.enumerate().filter(|(it, _)| numbers.contains(it)).collect::<Vec<_>>() {
+        let name = format!("its hook `{}`", shell_words::join(&hook.argv));
+        shared
+            .must_succeed(
+                (node, Purpose::Hook(number), &name),
+                (hook.argv.clone(), hook.env.clone()),
+                is_over,
+            )
+            .await?;
     }
     Ok(())
 }

@@ -64,7 +64,7 @@ pub fn jail(
 
 /// The folder for the private system files of a process, next to its own directory; created if missing.
 pub(super) fn machine(process: &ProcessPlan, folder: &Folder) -> io::Result<PathBuf> {
-    let own = folder.nodes().join(format!("{}.host", process.id));
+    let own = folder.machine(&process.id);
     std::fs::create_dir_all(&own)?;
     own.canonicalize()
 }

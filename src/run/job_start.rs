@@ -7,7 +7,7 @@ use super::context::RunContext;
 use super::jobs::Jobs;
 use super::plan::JobPlan;
 use super::system::LOG_LINES;
-use super::time_limit::{CpuAwareTimeout, IDLE_FOR};
+use super::time_limit::{CpuAwareTimeout, Idleness};
 use reports::results::Failure;
 
 /// A job that sleeps for this long or longer has done its work.
@@ -21,7 +21,7 @@ pub(super) struct JobStart<'a> {
     jobs: &'a Jobs,
     /// From its first start.
     time_limit: Option<CpuAwareTimeout<'a>>,
-    idleness: Option<CpuAwareTimeout<'a>>,
+    idleness: Idleness<'a>,
     /// When its `ready` was last started.
     tried: Instant,
     /// Whether those that come `after` it may start.
@@ -39,7 +39,7 @@ impl<'a> JobStart<'a> {
             shared,
             jobs,
             time_limit: None,
-            idleness: None,
+            idleness: Idleness::default(),
             tried: Instant::now(),
             is_ready,
             is_settled,
@@ -101,10 +101,7 @@ impl<'a> JobStart<'a> {
             }
             // It may still be forming the cluster, unless it serves or sleeps for good.
             None => {
-                let idleness =
-                    self.idleness.take().unwrap_or_else(|| CpuAwareTimeout::new(IDLE_FOR, shared, &[]));
-                self.idleness = self.jobs.cluster.is_idle(id, FOR_GOOD).then_some(idleness);
-                let is_done = self.idleness.as_ref().is_some_and(CpuAwareTimeout::is_over)
+                let is_done = self.idleness.goes_on(shared, &[], self.jobs.cluster.is_idle(id, FOR_GOOD))
                     || !shared.network.open_ports(id).is_empty();
                 self.is_settled = is_done || is_over;
                 self.jobs.unfinished.lock().extend((is_over && !is_done).then(|| id.clone()));

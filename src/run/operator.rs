@@ -215,7 +215,7 @@ impl Operator for RealOperator {
 
     fn ready_within(&self, node: &str) -> Duration {
         let plan = &self.shared.plan;
-        plan.place_of(node).map_or(self.shared.ready_within, |place| plan.nodes[place].ready_within)
+        plan.node(node).map_or(self.shared.ready_within, |own| own.ready_within)
     }
 
     fn record(&mut self, evidence: &MachineEvidence) {

@@ -44,11 +44,16 @@ impl<'a> Idleness<'a> {
     /// Whether the node has been idle for so long that it will open no further ports within `ready_within`. Call this
     /// repeatedly. Time that the harness or the node spent waiting for a CPU does not count.
     pub fn lasts(&mut self, shared: &'a RunContext, node: &'a String, ready_within: Duration) -> bool {
-        if !shared.cluster.is_idle(node, ready_within) {
+        self.goes_on(shared, std::slice::from_ref(node), shared.cluster.is_idle(node, ready_within))
+    }
+
+    /// The same for any process, which `is_idle` now or not. The waits of these `nodes` do not count.
+    pub fn goes_on(&mut self, shared: &'a RunContext, nodes: &'a [String], is_idle: bool) -> bool {
+        if !is_idle {
             self.0 = None;
             return false;
         }
-        let new = || CpuAwareTimeout::new(IDLE_FOR, shared, std::slice::from_ref(node));
+        let new = || CpuAwareTimeout::new(IDLE_FOR, shared, nodes);
         self.0.get_or_insert_with(new).is_over()
     }
 }

@@ -105,9 +105,7 @@ pub(super) fn of(
             Content::Own => (None, false),
             // In its directory, where faults of files find it.
             Content::Copy(_) => (Some(dir.join(name)), false),
-            Content::Memory | Content::Text(_) => {
-                (Some(folder.nodes().join(format!("{id}.host")).join(name)), false)
-            }
+            Content::Memory | Content::Text(_) => (Some(folder.machine(id).join(name)), false),
             Content::Named(named) => {
                 // No node's id has a plus.
                 let mut source = folder.nodes().join("+volumes").join(&named.name);

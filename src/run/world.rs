@@ -137,21 +137,12 @@ impl RunContext {
         command: &[String],
         is_over: impl Fn() -> bool,
     ) -> Result<(), String> {
-        let commands = self.commands.as_ref().ok_or("the workload has no commands")?;
-        commands.begin(node, Purpose::Readiness, command.to_vec(), Default::default())?;
-        loop {
-            match commands.outcome(node, Purpose::Readiness) {
-                Some(end) if end.code == Some(0) => return Ok(()),
-                Some(end) => {
-                    tokio::time::sleep(COMMAND_PAUSE).await;
-                    let last = end.output.last().map(|line| format!(" ({line})")).unwrap_or_default();
-                    return Err(format!("its `ready` command did not succeed{last}"));
-                }
-                None if is_over() => commands.abort(node, Purpose::Readiness),
-                None => {}
-            }
-            tokio::time::sleep(READY_POLL).await;
+        let which = (node, Purpose::Readiness, "its `ready` command");
+        let outcome = self.must_succeed(which, (command.to_vec(), Default::default()), is_over).await;
+        if outcome.is_err() {
+            tokio::time::sleep(COMMAND_PAUSE).await;
         }
+        outcome
     }
 }
 

@@ -86,7 +86,7 @@ impl Tracer {
         match self.0 {}
     }
 
-    pub fn end_record(&self) {
+    pub fn record_stop(&self) {
         match self.0 {}
     }
 

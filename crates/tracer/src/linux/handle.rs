@@ -143,9 +143,9 @@ impl Tracer {
         self.between_calls(move |recorder| recorder.checkpoint(&folder));
     }
 
-    /// Sets the last point of the record, while the node goes on.
-    pub fn end_record(&self) {
-        self.between_calls(Recorder::end);
+    /// Sets a point of the record, after which the node is asked to end.
+    pub fn record_stop(&self) {
+        self.between_calls(Recorder::stop);
     }
 
     /// A copy of the record so far.

@@ -82,6 +82,9 @@ impl Supervisor {
             if ring.is_some() && !self.answer_bell(orders) {
                 break;
             }
+            if self.recorder.as_ref().is_some_and(Recorder::is_killed) {
+                self.threads.iter().for_each(|tid| _ = tid.signal(libc::SIGKILL));
+            }
         }
         self.kill_all();
     }

@@ -91,7 +91,10 @@ impl Content {
                 |length: usize| offset + length as u64 <= self.size && page[..length] == bytes[..length];
             let mut length = bytes.len().min(page.len());
             if !is_same(length) {
-                length = length.min((SECTOR - offset % SECTOR) as usize);
+                // What is overwritten can reach the disk without the size that the rest needs.
+                let end = (offset + 1).next_multiple_of(SECTOR);
+                length =
+                    length.min((if offset < self.size { end.min(self.size) } else { end } - offset) as usize);
                 sectors.extend((!is_same(length)).then(|| Sector { offset, bytes: bytes[..length].into() }));
             }
             (offset, bytes) = (offset + length as u64, &bytes[length..]);

@@ -1,26 +1,19 @@
 //! One crash point: what is not durable there, and which parts of that can be lost without which others.
-//!
-//! A piece survives only with those that it needs:
-//! - A sector reaches the disk with all that was written to it before.
-//! - What is written after a change of the file's size needs that change.
-//! - Changes of names happen in one order. So do the changes of one file's size.
-//! - On ext4, sizes are in the same journal as names, and a file grows only by bytes that are on the disk.
 
-use std::collections::{BTreeSet, HashMap};
+use std::collections::{BTreeSet, HashMap, HashSet};
 use std::ops::Range;
 
 use serde::{Deserialize, Serialize};
 
-use super::timeline::Piece;
-use super::{Change, Effect, Files, Id, PAGE, Point, Recording, SECTOR, Sector, Timeline};
+use super::timeline::{NOT_DATA, Piece, growth};
+use super::{Attributes, Change, Effect, Files, PAGE, Point, Recording, Sector, Timeline};
+use crate::FileSystem;
 
 /// What a crash has taken.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub struct Lost {
     /// In order.
     pub(super) pieces: Vec<Piece>,
-    /// Whether files have grown by what was lost, and hold zeros there.
-    pub leaves_zeros: bool,
 }
 
 impl Lost {
@@ -28,13 +21,8 @@ impl Lost {
         self.pieces.is_empty()
     }
 
-    fn has(&self, piece: Piece) -> bool {
+    pub fn has(&self, piece: Piece) -> bool {
         self.pieces.binary_search(&piece).is_ok()
-    }
-
-    /// With zeros where `other` has them.
-    fn like(self, other: &Lost) -> Self {
-        Self { leaves_zeros: other.leaves_zeros && !self.is_empty(), ..self }
     }
 
     /// The steps of which something is lost, in order.
@@ -61,7 +49,7 @@ pub enum Fate {
     },
 }
 
-/// How a crash divides a page of 4 KiB.
+/// What a loss needs that is not always there, such as a disk that divides a page of 4 KiB.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum Tear {
@@ -71,6 +59,8 @@ pub enum Tear {
     Page,
     /// A file ends in the midst of what one call has appended to the page.
     Append,
+    /// A file that was renamed over another lacks data which ext4 begins to write at that rename.
+    Flush,
 }
 
 pub struct Crash<'a> {
@@ -86,16 +76,6 @@ pub struct Crash<'a> {
     needs: Vec<Vec<usize>>,
 }
 
-/// The last pieces that are not durable, by what they have changed.
-#[derive(Default)]
-struct Latest {
-    sector: HashMap<(Id, u64), usize>,
-    size: HashMap<Id, usize>,
-    /// With the offset of the first.
-    append: HashMap<Id, (usize, u64)>,
-    journal: Option<usize>,
-}
-
 impl Timeline {
     /// A crash at the point with this number. `recording` must be the one of which this was made.
     pub fn crash<'a>(&'a self, recording: &'a Recording, point: usize) -> Crash<'a> {
@@ -107,46 +87,15 @@ impl<'a> Crash<'a> {
     fn new(recording: &'a Recording, timeline: &'a Timeline, number: usize) -> Self {
         let steps = recording.points[number].steps;
         let all =
-            (0..steps).flat_map(|step| (0..timeline.synced_by[step].len()).map(move |number| (step, number)));
+            (0..steps).flat_map(|step| (0..timeline.rules[step].len()).map(move |number| (step, number)));
         let pieces: Vec<Piece> = all.filter(|piece| !timeline.is_durable(*piece, steps)).collect();
-        let mut crash =
-            Self { recording, timeline, number, steps: steps_of(&pieces), pieces, needs: Vec::new() };
-        let mut latest = Latest::default();
-        crash.needs = (0..crash.pieces.len()).map(|place| crash.needs_of(place, &mut latest)).collect();
-        crash
-    }
-
-    fn needs_of(&self, place: usize, latest: &mut Latest) -> Vec<usize> {
-        let (step, number) = self.pieces[place];
-        let file_system = self.timeline.file_system;
-        let (has_journal, is_ordered) =
-            (file_system.any_sync_saves_names(), !file_system.appends_may_be_zeros());
-        let mut needs = Vec::new();
-        match self.change(step) {
-            Some(Change::Write { file, size, sectors, .. }) => {
-                let range = sectors[number].range();
-                needs.extend(latest.sector.insert((*file, range.start / SECTOR), place));
-                needs.extend(latest.size.get(file));
-                let earlier = latest.append.get(file).copied().filter(|_| is_ordered);
-                needs.extend(earlier.filter(|(_, start)| *start < range.end).map(|(last, _)| last));
-                if range.end > *size {
-                    needs.extend(latest.journal.filter(|_| has_journal));
-                    let start = earlier.map_or(*size, |(_, start)| start.min(*size));
-                    latest.append.insert(*file, (place, start));
-                }
-            }
-            Some(Change::Resize { file, from, to }) => {
-                needs.extend(latest.size.insert(*file, place));
-                needs.extend(
-                    latest.append.get(file).filter(|_| is_ordered && to > from).map(|(last, _)| last),
-                );
-                if has_journal {
-                    needs.extend(latest.journal.replace(place));
-                }
-            }
-            _ => needs.extend(latest.journal.replace(place)),
-        }
-        needs
+        let needs_of = |piece: &Piece| {
+            let needed =
+                timeline.rule(*piece).into_iter().flat_map(|rule| rule.needs.iter().chain(&rule.follows));
+            needed.filter_map(|needed| pieces.binary_search(needed).ok()).collect()
+        };
+        let needs = pieces.iter().map(needs_of).collect();
+        Self { recording, timeline, number, steps: steps_of(&pieces), pieces, needs }
     }
 
     pub fn point(&self) -> &'a Point {
@@ -157,8 +106,31 @@ impl<'a> Crash<'a> {
         if let Effect::Change(change) = &self.recording.steps[step].effect { Some(change) } else { None }
     }
 
-    pub(super) fn sector(&self, (step, number): Piece) -> Option<&'a Sector> {
-        if let Change::Write { sectors, .. } = self.change(step)? { sectors.get(number) } else { None }
+    /// The pieces that are not durable, in order.
+    pub fn pieces(&self) -> &[Piece] {
+        &self.pieces
+    }
+
+    /// The bytes of a piece, if it is data.
+    pub fn sector(&self, (step, number): Piece) -> Option<&'a Sector> {
+        let Change::Write { sectors, .. } = self.change(step)? else { return None };
+        sectors.get(number.checked_sub(NOT_DATA)?)
+    }
+
+    /// The size to which a piece lets its file grow, if it is that part of an append.
+    pub(super) fn growth(&self, (step, number): Piece) -> Option<u64> {
+        let Change::Write { range, size, .. } = self.change(step)? else { return None };
+        *growth(range, *size).get(number)?
+    }
+
+    /// Whether a file has grown by bytes of this step that are lost, and has zeros there.
+    pub fn leaves_zeros(&self, step: usize, lost: &Lost) -> bool {
+        let Some(Change::Write { size, .. }) = self.change(step) else { return false };
+        let kept = (0..NOT_DATA).filter(|number| !lost.has((step, *number)));
+        let grown = *size..kept.filter_map(|number| self.growth((step, number))).max().unwrap_or(0);
+        let mut gone =
+            lost.pieces.iter().filter(|piece| piece.0 == step).filter_map(|piece| self.sector(*piece));
+        gone.any(|sector| grown.contains(&sector.offset))
     }
 
     /// The steps that are not wholly durable, in order.
@@ -176,7 +148,7 @@ impl<'a> Crash<'a> {
     }
 
     /// Keeps these pieces, and all that they need.
-    pub(super) fn keeping(&self, is_kept: impl Fn(Piece) -> bool) -> Lost {
+    pub fn keeping(&self, is_kept: impl Fn(Piece) -> bool) -> Lost {
         let mut lost: Vec<bool> = self.pieces.iter().map(|piece| !is_kept(*piece)).collect();
         for (place, needs) in self.needs.iter().enumerate().rev() {
             if !lost[place] {
@@ -188,24 +160,23 @@ impl<'a> Crash<'a> {
 
     fn lost(&self, lost: Vec<bool>) -> Lost {
         let pieces = self.pieces.iter().zip(lost).filter(|(_, is_lost)| *is_lost);
-        Lost { pieces: pieces.map(|(piece, _)| *piece).collect(), leaves_zeros: false }
+        Lost { pieces: pieces.map(|(piece, _)| *piece).collect() }
     }
 
     /// Whether this file system can lose just that, which may be from the same point on another one.
     pub fn can_lose(&self, lost: &Lost) -> bool {
-        self.losing(|piece| lost.has(piece)).pieces == lost.pieces
-            && (!lost.leaves_zeros || self.timeline.file_system.appends_may_be_zeros())
+        self.losing(|piece| lost.has(piece)) == *lost
     }
 
     /// Losses that are a part of `lost`, those that give back most first. Its steps are divided into so many `parts`.
     pub fn smaller(&self, lost: &Lost, parts: usize) -> Vec<Lost> {
         let steps = lost.steps();
-        let mut all = vec![Lost::default(), Lost { leaves_zeros: false, ..lost.clone() }];
+        let mut all = vec![Lost::default()];
         for part in steps.chunks(steps.len().div_ceil(parts).max(1)) {
             let is_in = |(step, _): Piece| part.binary_search(&step).is_ok();
             let only = self.losing(|piece| lost.has(piece) && is_in(piece));
             let without = self.keeping(|piece| !lost.has(piece) || is_in(piece));
-            all.extend([only, without].map(|smaller| smaller.like(lost)));
+            all.extend([only, without]);
         }
         all.sort_by_key(|smaller| smaller.pieces.len());
         all.dedup();
@@ -223,16 +194,26 @@ impl<'a> Crash<'a> {
             self.keeping(|piece| kept.contains(&self.page(piece))),
         ];
         all.dedup();
-        all.into_iter()
-            .filter(|it| it.pieces != lost.pieces && !it.is_empty())
-            .map(|it| it.like(lost))
-            .collect()
+        all.retain(|it| it != lost && !it.is_empty());
+        all
     }
 
     /// The most that a loss asks of the disk.
     pub fn tear(&self, lost: &Lost) -> Tear {
         let (mut first_lost, mut tear) = (HashMap::new(), Tear::None);
-        let place = |piece: Piece| Some((self.file_of(piece.0)?, self.page(piece).1));
+        let place = |piece: Piece| Some((self.file_of(piece.0)?, self.sector(piece)?.offset / PAGE));
+        let is_ext4 = self.timeline.file_system == FileSystem::Ext4;
+        for (rename, file) in &self.timeline.replacements {
+            let is_overtaken =
+                |piece: &Piece| piece.0 < *rename && place(*piece).is_some_and(|it| it.0 == *file);
+            if is_ext4
+                && *rename < self.point().steps
+                && !lost.has((*rename, 0))
+                && lost.pieces.iter().any(is_overtaken)
+            {
+                return Tear::Flush;
+            }
+        }
         for piece in &lost.pieces {
             first_lost.entry(place(*piece)).or_insert(*piece);
         }
@@ -243,16 +224,18 @@ impl<'a> Crash<'a> {
             else {
                 continue;
             };
-            let is_appended = matches!(self.change(gone.0), Some(Change::Write { size, sectors, .. }) if sectors[gone.1].offset >= *size);
-            let is_cut = is_appended && gone > kept && !self.timeline.file_system.appends_may_be_zeros();
+            let offset = self.sector(*gone).map_or(0, |sector| sector.offset);
+            let is_appended =
+                matches!(self.change(gone.0), Some(Change::Write { size, .. }) if offset >= *size);
+            let is_cut = is_ext4 && is_appended && gone > kept && !self.leaves_zeros(gone.0, lost);
             tear = tear.max(if is_cut { Tear::Append } else { Tear::Page });
         }
         tear
     }
 
-    /// The step of a piece, and the number of its page.
+    /// The step of a piece, and the number of its page. One that is no data has a number of its own.
     fn page(&self, piece: Piece) -> (usize, u64) {
-        (piece.0, self.sector(piece).map_or(0, |sector| sector.offset / PAGE))
+        (piece.0, self.sector(piece).map_or(u64::MAX - piece.1 as u64, |sector| sector.offset / PAGE))
     }
 
     fn pages(&self, counts: impl Fn(Piece) -> bool) -> BTreeSet<(usize, u64)> {
@@ -260,7 +243,8 @@ impl<'a> Crash<'a> {
     }
 
     pub fn fate(&self, step: usize, lost: &Lost) -> Fate {
-        let own = (0..self.timeline.synced_by[step].len()).map(|number| (step, number));
+        let own = (0..self.timeline.rules[step].len()).map(|number| (step, number));
+        let own = own.filter(|piece| self.file_of(step).is_none() || piece.1 >= NOT_DATA);
         let (gone, there): (Vec<Piece>, Vec<Piece>) = own.partition(|piece| lost.has(*piece));
         let ranges = |pieces: &[Piece]| {
             let sectors: Vec<_> =
@@ -283,17 +267,35 @@ impl<'a> Crash<'a> {
     /// The files after the crash.
     pub fn files(&self, lost: &Lost) -> Files {
         let mut tree = self.recording.initial.clone();
+        // The files whose last change is lost, with the time that it gave them.
+        let mut unchanged = HashSet::new();
         for (step, change) in (0..self.point().steps).filter_map(|step| Some((step, self.change(step)?))) {
+            let pieces = (0..self.timeline.rules[step].len()).map(|number| (step, number));
+            let mut kept =
+                pieces.filter(|piece| self.timeline.rule(*piece).is_some() && !lost.has(*piece)).peekable();
+            if let Change::Write { file, .. } | Change::Resize { file, .. } = change {
+                let is_lost = kept.peek().is_none() && self.steps.binary_search(&step).is_ok();
+                _ = if is_lost { unchanged.insert(*file) } else { unchanged.remove(file) };
+            }
             match change {
-                Change::Write { file, size, sectors, .. } => {
+                Change::Write { file, size, .. } => {
                     let Some(content) = tree.content_mut(*file) else { continue };
-                    for (number, sector) in sectors.iter().enumerate() {
-                        if !lost.has((step, number)) {
+                    for piece in kept {
+                        let before = content.size();
+                        let reached = self.sector(piece).map(|sector| {
                             content.write(sector);
-                        } else if lost.leaves_zeros && sector.range().end > (*size).max(content.size()) {
-                            content.resize(sector.range().end);
-                        }
+                            // A page that is written back takes along the size, as far as it goes.
+                            sector.range().end.next_multiple_of(PAGE).min(*size).max(sector.range().end)
+                        });
+                        let is_in_place = self.timeline.rule(piece).is_some_and(|rule| rule.is_in_place);
+                        content.resize(
+                            reached.or(self.growth(piece)).filter(|_| !is_in_place).unwrap_or(0).max(before),
+                        );
                     }
+                }
+                Change::Attributes(object, new) if unchanged.contains(object) => {
+                    let old = &mut tree.objects[*object].1;
+                    *old = Attributes { modified: old.modified, ..new.clone() };
                 }
                 _ if lost.has((step, 0)) => {}
                 _ => tree.apply(change),

@@ -40,7 +40,7 @@ impl Crash<'_> {
                 as u64
         };
         let writes = count(|effect| matches!(effect, Effect::Change(Change::Write { .. })));
-        let syncs = count(|effect| matches!(effect, Effect::Sync(_) | Effect::FailedSync(_)));
+        let syncs = count(|effect| matches!(effect, Effect::Sync { .. } | Effect::FailedSync(_)));
         (Loss { files: files.into_values().collect(), names }, Counts { writes, syncs, ..Counts::default() })
     }
 }

@@ -3,38 +3,58 @@
 use std::collections::BTreeMap;
 use std::ffi::CString;
 use std::fs::{self, File};
-use std::hash::{DefaultHasher, Hash as _, Hasher as _};
+use std::hash::{DefaultHasher, Hash, Hasher};
 use std::io;
-use std::os::unix::fs::{MetadataExt as _, PermissionsExt as _, lchown, symlink};
+use std::os::unix::fs::{MetadataExt as _, PermissionsExt as _, fchown, symlink};
 use std::path::{Path, PathBuf};
+use std::time::SystemTime;
 
 use super::Content;
 
-#[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Attributes {
     pub mode: u32,
     /// The user and the group.
     pub owner: (u32, u32),
-    /// Of regular files only.
     pub extended: BTreeMap<CString, Vec<u8>>,
+    pub modified: Option<SystemTime>,
+}
+
+/// States that differ only in times are not worth a recovery each.
+impl Hash for Attributes {
+    fn hash<H: Hasher>(&self, hasher: &mut H) {
+        (self.mode, self.owner, &self.extended).hash(hasher);
+    }
 }
 
 impl Attributes {
     pub fn of(file: &File) -> io::Result<Self> {
         let about = file.metadata()?;
         #[cfg(target_os = "linux")]
-        let extended = if about.is_file() { crate::attributes::all(file)? } else { BTreeMap::new() };
+        let extended = match crate::attributes::all(file) {
+            // A folder that may not be read is held by its path only.
+            Err(_) if about.is_dir() => BTreeMap::new(),
+            extended => extended?,
+        };
         #[cfg(not(target_os = "linux"))]
         let extended = BTreeMap::new();
-        Ok(Self { mode: about.mode() & 0o7777, owner: (about.uid(), about.gid()), extended })
+        Ok(Self {
+            mode: about.mode() & 0o7777,
+            owner: (about.uid(), about.gid()),
+            extended,
+            modified: about.modified().ok(),
+        })
     }
 
-    fn apply(&self, path: &Path) -> io::Result<()> {
-        let about = fs::metadata(path)?;
+    fn apply(&self, file: &File) -> io::Result<()> {
+        #[cfg(target_os = "linux")]
+        crate::attributes::set(file, &self.extended)?;
+        self.modified.map_or(Ok(()), |time| file.set_modified(time))?;
+        let about = file.metadata()?;
         if (about.uid(), about.gid()) != self.owner {
-            lchown(path, Some(self.owner.0), Some(self.owner.1))?;
+            fchown(file, Some(self.owner.0), Some(self.owner.1))?;
         }
-        fs::set_permissions(path, fs::Permissions::from_mode(self.mode))
+        file.set_permissions(fs::Permissions::from_mode(self.mode))
     }
 }
 
@@ -75,6 +95,9 @@ impl Files {
 
     /// Makes the real files equal to these. `real` tells where a path is.
     ///
+    /// Inode numbers cannot be chosen. None is that of a file which is replaced here, so a program that needs its old numbers
+    /// does not get them by luck twice in a row.
+    ///
     /// # Errors
     /// The message has the path.
     pub fn install(&self, real: &dyn Fn(&Path) -> PathBuf) -> io::Result<()> {
@@ -82,14 +105,15 @@ impl Files {
             let path = path.to_owned();
             move |error: io::Error| io::Error::new(error.kind(), format!("{}: {error}", path.display()))
         };
-        self.tops().try_for_each(|top| remove(&real(top)).map_err(at(top)))?;
+        let mut replaced = Vec::new();
+        self.tops().try_for_each(|top| remove(&real(top), &mut replaced).map_err(at(top)))?;
         for (path, entry) in &self.0 {
             create(&real(path), entry, real).map_err(at(path))?;
         }
         // A folder may forbid writing.
         for (path, entry) in self.0.iter().rev() {
             if let Entry::Folder(attributes) = entry {
-                attributes.apply(&real(path)).map_err(at(path))?;
+                File::open(real(path)).and_then(|folder| attributes.apply(&folder)).map_err(at(path))?;
             }
         }
         Ok(())
@@ -103,26 +127,28 @@ fn create(path: &Path, entry: &Entry, real: &dyn Fn(&Path) -> PathBuf) -> io::Re
         Entry::File(own, content) => {
             let file = File::create_new(path)?;
             content.save(&file)?;
-            #[cfg(target_os = "linux")]
-            crate::attributes::set(&file, &own.extended)?;
-            own.apply(path)
+            own.apply(&file)
         }
         Entry::HardLink(first) => fs::hard_link(real(first), path),
         Entry::SymbolicLink(target) => symlink(target, path),
     }
 }
 
-/// Follows no link.
-fn remove(path: &Path) -> io::Result<()> {
+/// Follows no link. What it removes stays open in `held`.
+fn remove(path: &Path, held: &mut Vec<File>) -> io::Result<()> {
     match fs::symlink_metadata(path) {
         Ok(about) if about.is_dir() => {
             if about.mode() & 0o700 != 0o700 {
                 fs::set_permissions(path, fs::Permissions::from_mode(0o700))?;
             }
-            fs::read_dir(path)?.try_for_each(|entry| remove(&entry?.path()))?;
+            fs::read_dir(path)?.try_for_each(|entry| remove(&entry?.path(), held))?;
+            held.extend(File::open(path));
             fs::remove_dir(path)
         }
-        Ok(_) => fs::remove_file(path),
+        Ok(about) => {
+            held.extend(about.is_file().then(|| File::open(path).ok()).flatten());
+            fs::remove_file(path)
+        }
         Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(()),
         Err(error) => Err(error),
     }

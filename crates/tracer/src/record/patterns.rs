@@ -17,12 +17,14 @@ const MAX_TEARS: usize = 8;
 pub enum Pattern {
     Nothing,
     All,
-    /// Names and sizes, but no data.
+    /// Names and truncations, but no writes.
     Names,
-    /// Data, but no names or sizes.
+    /// Writes, but no names or truncations.
     Data,
     /// Names, and the sizes of files with all that was appended, but no data.
     Zeros,
+    /// The same, but files have grown only to the end of their last block.
+    Padded,
     /// All before this change.
     Before(usize),
     AllBut(usize),
@@ -61,10 +63,14 @@ impl Crash<'_> {
         let new = (old..steps.len()).rev();
         let stride = new.len().div_ceil(MAX_NEW).max(1);
         let changes: Vec<usize> = new.step_by(stride).chain((0..old).rev().take(MAX_OLD)).collect();
-        let mut whole = vec![Pattern::Nothing, Pattern::All, Pattern::Names, Pattern::Data];
-        if self.timeline.file_system.appends_may_be_zeros() {
-            whole.insert(1, Pattern::Zeros);
-        }
+        let whole = vec![
+            Pattern::Nothing,
+            Pattern::Zeros,
+            Pattern::All,
+            Pattern::Names,
+            Pattern::Data,
+            Pattern::Padded,
+        ];
         let mut files: Vec<(Id, usize)> = steps
             .iter()
             .enumerate()
@@ -127,7 +133,8 @@ impl Crash<'_> {
     /// What is lost by one of the [`patterns`](Self::patterns).
     pub fn lose(&self, pattern: Pattern) -> Lost {
         let steps = self.unsynced();
-        let is_data = |piece: Piece| self.sector(piece).is_some();
+        let is_name =
+            |(step, _): Piece| matches!(self.change(step), Some(Change::Names(_) | Change::Resize { .. }));
         // The first and the last byte of a unit.
         let span = |change: usize, unit: usize, bytes: u64| {
             let start = self.units(steps[change], bytes)[unit] * bytes;
@@ -139,9 +146,12 @@ impl Crash<'_> {
         match pattern {
             Pattern::Nothing => self.losing(|_| true),
             Pattern::All => Lost::default(),
-            Pattern::Names => self.keeping(|piece| !is_data(piece)),
-            Pattern::Data => self.losing(|piece| !is_data(piece)),
-            Pattern::Zeros => Lost { leaves_zeros: true, ..self.keeping(|piece| !is_data(piece)) },
+            Pattern::Names => self.keeping(is_name),
+            Pattern::Data => self.losing(is_name),
+            Pattern::Zeros => self.keeping(|piece| is_name(piece) || self.growth(piece).is_some()),
+            Pattern::Padded => {
+                self.keeping(|piece| is_name(piece) || self.growth(piece).is_some() && piece.1 == 0)
+            }
             Pattern::Before(change) => self.losing(|(step, _)| step >= steps[change]),
             Pattern::AllBut(change) => self.losing(|(step, _)| step == steps[change]),
             Pattern::Only(change) => self.keeping(|(step, _)| step == steps[change]),
@@ -151,7 +161,11 @@ impl Crash<'_> {
             Pattern::TornBefore { change, unit, bytes } => {
                 let start = span(change, unit, bytes).start;
                 self.losing(|piece| {
-                    piece.0 > steps[change] || offset_in(change, piece).is_some_and(|at| at >= start)
+                    let grows_beyond =
+                        piece.0 == steps[change] && self.growth(piece).is_some_and(|size| size > start);
+                    piece.0 > steps[change]
+                        || grows_beyond
+                        || offset_in(change, piece).is_some_and(|at| at >= start)
                 })
             }
             Pattern::TornBut { change, unit, bytes } => {
@@ -168,11 +182,7 @@ impl Crash<'_> {
     /// The patterns that lose different things, with the first of each.
     pub fn distinct_patterns(&self) -> Vec<Pattern> {
         let mut seen = std::collections::HashSet::new();
-        let is_new = |pattern: &Pattern| {
-            let lost = self.lose(*pattern);
-            seen.insert((lost.leaves_zeros && !lost.is_empty(), lost.pieces))
-        };
-        self.patterns().into_iter().filter(is_new).collect()
+        self.patterns().into_iter().filter(|pattern| seen.insert(self.lose(*pattern))).collect()
     }
 }
 

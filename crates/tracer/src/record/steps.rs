@@ -11,8 +11,10 @@ use super::{Change, Files, Id, Kind, Sector, Tree};
 /// What a sync is of.
 #[derive(Clone, Debug)]
 pub enum Scope {
-    /// A folder, or these bytes of a file.
-    Part(Id, Range<u64>),
+    /// A folder, or these bytes of a file with what it takes to read them: fdatasync, `O_DSYNC`, msync.
+    Data(Id, Range<u64>),
+    /// The same with all else that is known of the file: fsync, `O_SYNC`.
+    Full(Id, Range<u64>),
     /// These bytes were written with `O_DIRECT`.
     Direct(Id, Range<u64>),
     All,
@@ -21,7 +23,11 @@ pub enum Scope {
 #[derive(Clone, Debug)]
 pub enum Effect {
     Change(Change),
-    Sync(Scope),
+    /// It does not cover the `late` steps just before it, which came when its call had begun.
+    Sync {
+        scope: Scope,
+        late: usize,
+    },
     /// Its pages may be dropped.
     FailedSync(Scope),
     /// A call that fails without any effect.
@@ -31,6 +37,10 @@ pub enum Effect {
 }
 
 impl Effect {
+    pub(crate) fn sync(scope: Scope) -> Self {
+        Self::Sync { scope, late: 0 }
+    }
+
     pub fn is_failure(&self) -> bool {
         matches!(self, Self::FailedSync(_) | Self::Failed | Self::ShortWrite)
     }
@@ -53,6 +63,8 @@ pub enum Moment {
     Sync,
     Rename,
     Truncation,
+    /// The node is about to be asked to end.
+    Stop,
     /// The end of the record.
     End,
 }
@@ -61,7 +73,7 @@ pub enum Moment {
 #[derive(Clone, Debug)]
 pub struct Point {
     pub moment: Moment,
-    /// As in [`Step`]; both are empty at the end.
+    /// As in [`Step`]; both are empty unless a call is about to be made.
     pub call: &'static str,
     pub path: PathBuf,
     /// The number of steps before it.
@@ -77,6 +89,8 @@ pub struct Recording {
     /// Those of them that were not given, as they were found.
     pub found: Files,
     pub steps: Vec<Step>,
+    /// How many of the steps are those of an earlier process that was killed.
+    pub inherited: usize,
     /// The last is the end.
     pub points: Vec<Point>,
     /// The limit at which it ended early, in words.
@@ -111,10 +125,17 @@ pub enum Failure {
     Write,
     /// Only a write that needs a new block can fail so. It is cut short at that block, and the rest gets ENOSPC.
     FullDisk,
+    /// EIO.
+    Rename,
+    /// ENOSPC, for a new file, folder or link.
+    Create,
 }
 
 /// Is asked for each way in which a call could fail, with the file, and says whether it does.
 pub type Fails = Box<dyn FnMut(Failure, &Path) -> bool + Send>;
+
+/// Is told of each point, and says whether the node is killed there.
+pub type Kills = Box<dyn FnMut(&Point) -> bool + Send>;
 
 /// How a record is made.
 pub struct Taping {
@@ -125,4 +146,5 @@ pub struct Taping {
     /// How long each sync waits, so that an acknowledgement which the node has sent just before can arrive.
     pub pause: Duration,
     pub fails: Fails,
+    pub kills: Kills,
 }

@@ -78,11 +78,8 @@ impl Tree {
                     sectors.iter().for_each(|sector| content.write(sector));
                 }
             }
-            Change::Resize { file, from, to } => {
-                if let Some(content) = self.content_mut(*file) {
-                    // What it would have cut off may have been lost.
-                    content.resize(if to < from { content.size().min(*to) } else { *to });
-                }
+            Change::Resize { file, to, .. } => {
+                self.content_mut(*file).into_iter().for_each(|it| it.resize(*to))
             }
             Change::Names(names) => {
                 let pair = |Naming { folder, name, object }: &Naming| ((*folder, name.clone()), *object);
@@ -94,12 +91,6 @@ impl Tree {
 
     /// All that has a path.
     pub fn files(&self) -> Files {
-        let mut paths = BTreeMap::new();
-        for (id, (kind, _)) in self.objects.iter().enumerate() {
-            if let Kind::Fixed(path) = kind {
-                self.list(id, path, &mut paths);
-            }
-        }
         let mut first_names: HashMap<Id, PathBuf> = HashMap::new();
         let entry = |(path, object): (PathBuf, Option<Id>)| {
             let entry = match object.map(|id| (id, &self.objects[id])) {
@@ -116,7 +107,20 @@ impl Tree {
             };
             (path, entry)
         };
-        Files(paths.into_iter().map(entry).collect())
+        Files(self.paths().into_iter().map(entry).collect())
+    }
+
+    /// The folders that stay at their paths.
+    pub(super) fn fixed(&self) -> impl Iterator<Item = (&PathBuf, Id)> {
+        let all = self.objects.iter().enumerate();
+        all.filter_map(|(id, (kind, _))| if let Kind::Fixed(path) = kind { Some((path, id)) } else { None })
+    }
+
+    /// What each known name leads to.
+    pub(super) fn paths(&self) -> BTreeMap<PathBuf, Option<Id>> {
+        let mut paths = BTreeMap::new();
+        self.fixed().for_each(|(path, id)| self.list(id, path, &mut paths));
+        paths
     }
 
     fn list(&self, folder: Id, path: &Path, into: &mut BTreeMap<PathBuf, Option<Id>>) {

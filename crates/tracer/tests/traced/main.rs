@@ -11,6 +11,7 @@ mod node;
 mod oracle;
 mod power;
 mod programs;
+mod real_ext4;
 mod records;
 mod sqlite;
 mod trims;

@@ -1,35 +1,39 @@
 //! Crash states that are built from a record, against copies of the real files and against the rules one by one.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::{BTreeMap, BTreeSet, HashSet};
 use std::fs;
 use std::path::Path;
 use std::time::Duration;
 
-use libc::{O_APPEND, O_DSYNC, O_TRUNC};
+use libc::{O_APPEND, O_DIRECT, O_DSYNC, O_TRUNC};
 use rand_core::{Rng as _, SeedableRng as _};
 use rand_pcg::Pcg64;
 use tracer::FileSystem::{self, Ext4, Posix};
-use tracer::record::{Entry, Failure, Files, Lost, Moment, Pattern, Recording, Taping, Tear, Timeline};
+use tracer::record::{
+    Entry, Failure, Files, Lost, Moment, Pattern, Point, Recording, Sector, Taping, Tear, Timeline,
+};
 
 use crate::edges::{SYNC, WRITE, submit};
-use crate::node::{DISK, Node, Process};
+use crate::node::{DISK, Node, Process, wait_until};
 
 /// The content of each file, by its path in the node's folder.
-type Folder = BTreeMap<String, Vec<u8>>;
+pub type Folder = BTreeMap<String, Vec<u8>>;
 
-fn begin(node: &Node, files: Files, mut failing: Option<Failure>) -> Process {
+pub fn begin(node: &Node, files: Files, mut failing: Option<Failure>) -> Process {
     let fails = Box::new(move |failure, _: &Path| failing.take_if(|wanted| *wanted == failure).is_some());
-    node.tracer.record(Taping { root: "/".into(), files, pause: Duration::ZERO, fails }).unwrap();
+    node.tracer
+        .record(Taping { root: "/".into(), files, pause: Duration::ZERO, fails, kills: Box::new(|_| false) })
+        .unwrap();
     node.puppet()
 }
 
-fn end(node: &Node) -> Recording {
+pub fn end(node: &Node) -> Recording {
     let (recording, error) = node.tracer.take_record();
     assert!(error.is_none(), "{error:?}");
     recording
 }
 
-fn real(node: &Node) -> Folder {
+pub fn real(node: &Node) -> Folder {
     let (mut files, mut folders) = (Folder::new(), vec![node.path("")]);
     while let Some(folder) = folders.pop() {
         for path in fs::read_dir(folder).unwrap().map(|entry| entry.unwrap().path()) {
@@ -67,8 +71,26 @@ fn states(node: &Node, recording: &Recording, point: usize, model: FileSystem) -
         .collect()
 }
 
+/// Whether a power loss at the end of `recording` can leave `found`, by any loss and not only by those that a search tries. No two
+/// writes may have the same letter, so that it is plain which data has survived. All choices of the rest are tried.
+pub fn allows(node: &Node, recording: &Recording, model: FileSystem, found: &Folder) -> bool {
+    let timeline = Timeline::new(recording, model);
+    let crash = timeline.crash(recording, recording.points.len() - 1);
+    let is_in = |sector: &Sector, file: &Vec<u8>| {
+        file.iter().skip(sector.offset as usize).zip(&sector.bytes).any(|(one, other)| one == other)
+    };
+    let is_seen =
+        |piece| crash.sector(piece).is_some_and(|sector| found.values().any(|file| is_in(sector, file)));
+    let mut losses = HashSet::from([crash.keeping(is_seen)]);
+    for also in crash.pieces().iter().filter(|piece| crash.sector(**piece).is_none()) {
+        let with = |lost: &Lost| crash.keeping(|piece| piece == *also || !lost.has(piece));
+        losses.extend(losses.iter().filter(|lost| lost.has(*also)).map(with).collect::<Vec<_>>());
+    }
+    losses.iter().any(|lost| plain(node, &crash.files(lost)) == *found)
+}
+
 /// Each file as `name=` and its runs of equal bytes.
-fn shown(folder: &Folder) -> String {
+pub fn shown(folder: &Folder) -> String {
     let run = |run: &[u8]| format!("{}{}", if run[0] == 0 { '_' } else { run[0] as char }, run.len());
     let file = |(name, bytes): (&String, &Vec<u8>)| {
         format!("{name}={}", bytes.chunk_by(u8::eq).map(run).collect::<String>())
@@ -95,10 +117,10 @@ fn stored(puppet: &Process, name: &str, text: &str) -> i64 {
 }
 
 /// One random call, which may fail. Only with `is_any` may it do what the live disk takes for durable.
-fn act(puppet: &Process, random: &mut Pcg64, is_any: bool) {
+fn act(puppet: &Process, random: &mut Pcg64, letter: char, is_any: bool) {
     let mut below = |count: u64| (random.next_u64() % count) as usize;
     let names = ["a", "b", "c", "d/a", "d/b"];
-    let (name, other, letter) = (names[below(5)], names[below(5)], char::from(b'a' + below(26) as u8));
+    let (name, other) = (names[below(5)], names[below(5)]);
     let (text, offset) = (letter.to_string().repeat(1 + below(1500)), below(6000));
     let open = |flags: i32| {
         puppet.attempt(libc::SYS_open, &format!("'{name} {} 420", flags | libc::O_RDWR | libc::O_CREAT))
@@ -131,7 +153,7 @@ fn a_state_that_loses_nothing_is_the_real_folder_and_can_be_installed() {
         let (before, puppet) = (real(&node), begin(&node, Files::default(), None));
         let mut copies = Vec::new();
         for _ in 0..12 {
-            (0..4).for_each(|_| act(&puppet, &mut random, true));
+            ('a'..'e').for_each(|letter| act(&puppet, &mut random, letter, true));
             puppet.call(libc::SYS_sync, "");
             copies.push(real(&node));
         }
@@ -151,21 +173,21 @@ fn a_state_that_loses_nothing_is_the_real_folder_and_can_be_installed() {
 }
 
 #[test]
-fn the_state_that_loses_all_is_that_of_a_power_loss_in_a_run() {
+fn a_power_loss_in_a_run_leaves_a_state_that_posix_allows() {
     for seed in 0..40 {
         let perform = |puppet: Process| {
             let mut random = Pcg64::seed_from_u64(seed);
-            (0..15).for_each(|_| act(&puppet, &mut random, false));
+            ('a'..'m').for_each(|letter| act(&puppet, &mut random, letter, false));
         };
         let (live, recorded) = (Node::new(DISK), Node::new(DISK));
         perform(live.puppet());
         live.cut();
         perform(begin(&recorded, Files::default(), None));
-        let recording = end(&recorded);
-        let timeline = Timeline::new(&recording, Ext4);
-        let crash = timeline.crash(&recording, recording.points.len() - 1);
-        let built = plain(&recorded, &crash.files(&crash.lose(Pattern::Nothing)));
-        assert_eq!(shown(&built), shown(&real(&live)), "seed {seed}");
+        assert!(
+            allows(&recorded, &end(&recorded), Posix, &real(&live)),
+            "seed {seed}: {}",
+            shown(&real(&live))
+        );
     }
 }
 
@@ -192,10 +214,7 @@ fn each_sector_of_each_state_is_as_it_was_at_some_time_since_the_sync() {
                     let was_so = |copy: &Vec<u8>| {
                         let mut then = copy.chunks(512).nth(number).unwrap_or_default().to_vec();
                         // The size may be ahead of the data.
-                        then.resize(
-                            if model == Posix { sector.len().max(then.len()) } else { then.len() },
-                            0,
-                        );
+                        then.resize(sector.len().max(then.len()), 0);
                         then == sector
                     };
                     assert!(copies.iter().any(was_so), "seed {seed}, {model:?}, sector {number}");
@@ -218,11 +237,163 @@ fn three_writes_to_different_sectors_survive_in_all_eight_ways() {
 }
 
 #[test]
-fn only_posix_leaves_zeros_in_an_append() {
+fn only_posix_leaves_zeros_in_the_middle_of_an_append() {
     let [ext4, posix] =
         outcomes(None, |puppet| puppet.write(stored(puppet, "a", &"o".repeat(512)), &"n".repeat(1024)));
-    assert_eq!(ext4, ["a=o512", "a=o512n1024", "a=o512n512"]);
-    assert_eq!(posix, ["a=o512", "a=o512_1024", "a=o512_512n512", "a=o512n1024", "a=o512n512"]);
+    assert_eq!(ext4, ["a=o512", "a=o512_1024", "a=o512n1024", "a=o512n512", "a=o512n512_512"]);
+    assert_eq!(Vec::from_iter(posix.iter().filter(|state| !ext4.contains(state))), ["a=o512_512n512"]);
+}
+
+#[test]
+fn on_ext4_a_sync_commits_the_journal_only_as_far_as_its_file_needs() {
+    let is_saved = |sync: &dyn Fn(&Process, i64, i64)| {
+        let [ext4, _] = outcomes(None, |puppet| {
+            let (other, moved) = (stored(puppet, "other", "oo"), stored(puppet, "a", "o"));
+            puppet.call(libc::SYS_rename, "'a 'b");
+            sync(puppet, other, moved);
+        });
+        ext4.iter().all(|state| state.starts_with("b="))
+    };
+    let data_of = |puppet: &Process, fd: i64| _ = puppet.call(libc::SYS_fdatasync, &fd.to_string());
+    assert!(
+        is_saved(&|puppet, _, _| puppet.sync_folder(".")) && is_saved(&|puppet, _, moved| puppet.sync(moved))
+    );
+    assert!(
+        !is_saved(&|puppet, other, _| puppet.sync(other))
+            && !is_saved(&|puppet, _, moved| data_of(puppet, moved))
+    );
+    for (offset, expected) in [(0, false), (2, true)] {
+        let writes = |puppet: &Process, other, _| {
+            puppet.write_at(other, offset, "n");
+            data_of(puppet, other);
+        };
+        assert_eq!(is_saved(&writes), expected);
+    }
+}
+
+/// Writes a page of this letter with `O_DIRECT`.
+pub fn write_directly(puppet: &Process, name: &str, letter: char, offset: usize) {
+    let buffer =
+        puppet.call(libc::SYS_mmap, &format!("0 4096 3 {} -1 0", libc::MAP_PRIVATE | libc::MAP_ANONYMOUS));
+    puppet.poke(buffer, &letter.to_string().repeat(4096));
+    puppet.call(libc::SYS_pwrite64, &format!("{} {buffer} 4096 {offset}", puppet.open(name, O_DIRECT)));
+}
+
+#[test]
+fn on_ext4_a_direct_write_is_durable_in_place_and_otherwise_with_the_journal() {
+    let states = |offset, commits: bool| {
+        let [ext4, _] = outcomes(None, |puppet| {
+            stored(puppet, "a", &"o".repeat(4096));
+            write_directly(puppet, "a", 'n', offset);
+            commits.then(|| puppet.sync_folder("."));
+        });
+        ext4
+    };
+    assert_eq!(states(0, false), ["a=n4096"]);
+    assert_eq!(states(4096, false)[0], "a=o4096");
+    assert_eq!(states(4096, true), ["a=o4096n4096"]);
+}
+
+#[test]
+fn only_posix_reorders_names_and_not_those_of_one_file() {
+    let [ext4, posix] = outcomes(None, |puppet| {
+        stored(puppet, "a", "o");
+        stored(puppet, "x", "p");
+        puppet.call(libc::SYS_link, "'a 'b");
+        puppet.call(libc::SYS_unlink, "'a");
+        puppet.call(libc::SYS_unlink, "'x");
+    });
+    assert_eq!(ext4, ["a=o1 b=o1 x=p1", "a=o1 x=p1", "b=o1", "b=o1 x=p1"]);
+    assert!(
+        posix.contains(&"a=o1".to_owned()) && posix.iter().all(|state| state.contains("o1")),
+        "{posix:?}"
+    );
+}
+
+#[test]
+fn a_sync_does_not_cover_what_is_written_while_it_waits() {
+    let node = Node::new(DISK);
+    let (fails, kills) = (Box::new(|_, _: &Path| false), Box::new(|_: &_| false));
+    let pause = Duration::from_secs(1);
+    node.tracer.record(Taping { root: "/".into(), files: Files::default(), pause, fails, kills }).unwrap();
+    let (syncer, writer) = (node.puppet(), node.puppet());
+    let (synced, written) = (syncer.open("a", O_APPEND), writer.open("a", O_APPEND));
+    syncer.write(synced, "o");
+    syncer.send(&format!("call {} {synced}", libc::SYS_fsync));
+    let call = || fs::read_to_string(format!("/proc/{}/syscall", syncer.pid)).unwrap();
+    wait_until("the sync has begun", || call().starts_with(&format!("{} ", libc::SYS_fsync)));
+    // The tracer takes a call of the writer only after that of the syncer, or with it.
+    writer.open("a", 0);
+    writer.write(written, "n");
+    assert_eq!(syncer.next(), Some(0));
+    let recording = end(&node);
+    let all = states(&node, &recording, recording.points.len() - 1, Ext4);
+    assert_eq!(Vec::from_iter(all.iter().map(shown)), ["a=o1", "a=o1_1", "a=o1n1"]);
+}
+
+/// By the definition: a kill leaves the cache alone, so two records with a kill between them are like one.
+#[test]
+fn a_record_that_is_continued_after_a_kill_has_the_states_of_an_unbroken_one() {
+    for seed in 0..30 {
+        let (whole, parted) = (Node::new(DISK), Node::new(DISK));
+        let perform = |puppet: &Process, letters: std::ops::Range<char>| {
+            let mut random = Pcg64::seed_from_u64(seed + letters.start as u64 * 100);
+            letters.for_each(|letter| act(puppet, &mut random, letter, true));
+        };
+        let puppet = begin(&whole, Files::default(), None);
+        [('a'..'i'), ('i'..'o')].into_iter().for_each(|letters| perform(&puppet, letters));
+        perform(&begin(&parted, Files::default(), None), 'a'..'i');
+        let (unbroken, first) = (end(&whole), end(&parted));
+        let timeline = Timeline::new(&first, Posix);
+        let kill = timeline.crash(&first, first.points.len() - 1);
+        perform(&begin(&parted, kill.files(&Lost::default()), None), 'i'..'o');
+        let continued = kill.continued(end(&parted));
+        for (one, other) in
+            [((&whole, &unbroken), (&parted, &continued)), ((&parted, &continued), (&whole, &unbroken))]
+        {
+            for state in states(one.0, one.1, one.1.points.len() - 1, Ext4).iter().step_by(3) {
+                assert!(allows(other.0, other.1, Ext4, state), "seed {seed}: {}", shown(state));
+            }
+        }
+    }
+}
+
+#[test]
+fn a_state_keeps_times_and_the_attributes_of_folders() {
+    let node = Node::new(DISK);
+    let puppet = begin(&node, Files::default(), None);
+    puppet.call(libc::SYS_mkdir, "'d 493");
+    stored(&puppet, "d/a", "o");
+    puppet.call(libc::SYS_setxattr, "'d 'user.label 'x 1 0");
+    puppet.call(libc::SYS_utime, "'d/a {1000,2000");
+    puppet.sync_folder(".");
+    let recording = end(&node);
+    let timeline = Timeline::new(&recording, Ext4);
+    timeline
+        .crash(&recording, recording.points.len() - 2)
+        .files(&Lost::default())
+        .install(&Path::to_owned)
+        .unwrap();
+    assert_eq!(
+        fs::metadata(node.path("d/a")).unwrap().modified().unwrap(),
+        std::time::UNIX_EPOCH + Duration::from_secs(2000)
+    );
+    assert_eq!(node.puppet().call(libc::SYS_getxattr, "'d 'user.label 0 0"), 1);
+}
+
+#[test]
+fn a_node_is_killed_before_the_call_of_its_point() {
+    let node = Node::new(DISK);
+    let (fails, kills) =
+        (Box::new(|_, _: &Path| false), Box::new(|point: &Point| point.moment == Moment::Rename));
+    node.tracer
+        .record(Taping { root: "/".into(), files: Files::default(), pause: Duration::ZERO, fails, kills })
+        .unwrap();
+    let puppet = node.puppet();
+    puppet.store("a", "o");
+    puppet.send(&format!("call {} 'a 'b", libc::SYS_rename));
+    assert_eq!((puppet.next(), shown(&real(&node))), (None, "a=o1".to_owned()));
+    end(&node);
 }
 
 #[test]
@@ -232,13 +403,14 @@ fn only_posix_needs_a_sync_of_the_folder() {
 }
 
 #[test]
-fn a_rename_can_overtake_the_data_but_not_the_creation() {
-    let [ext4, _] = outcomes(None, |puppet| {
+fn a_rename_over_a_file_can_overtake_the_data_but_on_ext4_not_the_size() {
+    let [ext4, posix] = outcomes(None, |puppet| {
         stored(puppet, "a", "o");
         puppet.write(puppet.open("new", 0), "n");
         puppet.call(libc::SYS_rename, "'new 'a");
     });
-    assert_eq!(ext4, ["a=", "a=n1", "a=o1", "a=o1 new=", "a=o1 new=n1"]);
+    assert_eq!(ext4, ["a=_1", "a=n1", "a=o1", "a=o1 new=", "a=o1 new=n1"]);
+    assert_eq!(posix[0], "a=");
 }
 
 #[test]

@@ -55,8 +55,12 @@ pub(super) enum NameCall {
         size: u64,
     },
     MakeFolder(Name),
-    /// A hard or symbolic link, or a special file.
+    /// A symbolic link, or a special file.
     MakeOther(Name),
+    Link {
+        from: Name,
+        to: Name,
+    },
     Remove(Name),
     Rename {
         from: Name,
@@ -94,6 +98,7 @@ pub(super) enum FileCall {
     Submit(Vec<Request>),
     Sync {
         fd: c_int,
+        is_data_only: bool,
     },
     SyncMapped {
         address: u64,
@@ -132,7 +137,9 @@ pub(super) fn decode(call: &Call) -> Option<FileCall> {
             let pointers = (0..b.min(MAX_REQUESTS)).map(|index| c.wrapping_add(8 * index));
             FileCall::Submit(pointers.map_while(|pointer| request(call.tid, pointer)).collect())
         }
-        libc::SYS_fsync | libc::SYS_fdatasync => FileCall::Sync { fd: a as c_int },
+        libc::SYS_fsync | libc::SYS_fdatasync => {
+            FileCall::Sync { fd: a as c_int, is_data_only: call.number == libc::SYS_fdatasync }
+        }
         libc::SYS_msync => FileCall::SyncMapped { address: a, length: b },
         libc::SYS_sync => FileCall::SyncAll { fd: None },
         libc::SYS_syncfs => FileCall::SyncAll { fd: Some(a as c_int) },
@@ -186,8 +193,9 @@ fn decode_name(call: &Call) -> Option<NameCall> {
         libc::SYS_mkdirat => NameCall::MakeFolder(at(a, b)),
         libc::SYS_mknod => NameCall::MakeOther(here(a)),
         libc::SYS_mknodat => NameCall::MakeOther(at(a, b)),
-        libc::SYS_link | libc::SYS_symlink => NameCall::MakeOther(here(b)),
-        libc::SYS_linkat => NameCall::MakeOther(at(c, d)),
+        libc::SYS_link => NameCall::Link { from: here(a), to: here(b) },
+        libc::SYS_linkat => NameCall::Link { from: at(a, b), to: at(c, d) },
+        libc::SYS_symlink => NameCall::MakeOther(here(b)),
         libc::SYS_symlinkat => NameCall::MakeOther(at(b, c)),
         libc::SYS_unlink | libc::SYS_rmdir => NameCall::Remove(here(a)),
         libc::SYS_unlinkat => NameCall::Remove(at(a, b)),

@@ -242,7 +242,7 @@ impl Drive {
                 Ok(self.unprotect(tid, address..address.saturating_add(length)))
             }
             FileCall::Submit(requests) => self.submit(tid, &requests),
-            FileCall::Sync { fd } => self.sync_file(tid, fd),
+            FileCall::Sync { fd, .. } => self.sync_file(tid, fd),
             FileCall::SyncMapped { address, length } => {
                 self.sync_mapped(tid, address..address.saturating_add(length))
             }

@@ -14,7 +14,8 @@ use std::time::Instant;
 use super::comparison::{self, differences};
 use super::view::{Inode, hold};
 use crate::record::{
-    Attributes, Change, Content, Effect, Entry, Files, Id, Kind, Moment, PAGE, Point, Recording, Step, Tree,
+    Attributes, Change, Content, Effect, Entry, Files, Id, Kills, Kind, Moment, PAGE, Point, Recording, Step,
+    Tree,
 };
 
 const MAX_STEPS: usize = 100_000;
@@ -22,6 +23,8 @@ const MAX_POINTS: usize = 5_000;
 const MAX_WRITTEN: u64 = 256 << 20;
 /// Of a file that was there before.
 const MAX_FOUND: u64 = 1 << 30;
+/// Calls that set attributes are not seen. Of more objects than these, a point looks only at those that were touched.
+const MAX_WATCHED: usize = 64;
 
 /// A real file or folder. Holding it keeps its number from being reused.
 struct Held {
@@ -40,15 +43,18 @@ pub(super) struct Mirror {
     fixed: HashMap<PathBuf, Id>,
     /// The files that can change without a system call.
     mapped: BTreeSet<Id>,
-    /// What was created or changed since the last point. A call that sets its owner or permissions is not seen.
+    /// What was created or changed since the last point.
     touched: BTreeSet<Id>,
     weight: u64,
+    kills: Option<Kills>,
+    /// Whether `kills` has said so.
+    is_killed: bool,
 }
 
 impl Mirror {
     /// `files` are there, below `root`.
-    pub(super) fn new(root: PathBuf, files: &Files) -> io::Result<Self> {
-        let mut mirror = Self { root, ..Self::default() };
+    pub(super) fn new(root: PathBuf, files: &Files, kills: Kills) -> io::Result<Self> {
+        let mut mirror = Self { root, kills: Some(kills), ..Self::default() };
         for (path, entry) in &files.0 {
             let (folder, name) = mirror.place(path)?;
             let object = match entry {
@@ -64,6 +70,14 @@ impl Mirror {
     /// Whether the last point has been set. What the node touches is still noted, so that it can be set back.
     pub(super) fn is_over(&self) -> bool {
         self.recording.points.last().is_some_and(|point| point.moment == Moment::End)
+    }
+
+    pub(super) fn is_killed(&self) -> bool {
+        self.is_killed
+    }
+
+    pub(super) fn has_mappings(&self) -> bool {
+        !self.mapped.is_empty()
     }
 
     pub(super) fn recording(&self) -> &Recording {
@@ -185,7 +199,8 @@ impl Mirror {
         let unreadable =
             || io::Error::other(format!("{} cannot be read, or too many files are open", path.display()));
         let file = match about.is_dir() {
-            true => File::options().read(true).custom_flags(libc::O_PATH).open(link)?,
+            true => File::open(link)
+                .or_else(|_| File::options().read(true).custom_flags(libc::O_PATH).open(link))?,
             false => hold(link, inode).ok_or_else(unreadable)?,
         };
         let kind = match content {
@@ -330,6 +345,9 @@ impl Mirror {
         for file in self.mapped.clone() {
             self.refresh("store", file)?;
         }
+        if self.held.len() <= MAX_WATCHED || matches!(moment, Moment::Stop | Moment::End) {
+            self.touched.extend(self.held.keys());
+        }
         for object in std::mem::take(&mut self.touched) {
             let Some(held) = self.held.get(&object) else { continue };
             let (attributes, path) = (Attributes::of(&held.file)?, held.path.clone());
@@ -344,7 +362,9 @@ impl Mirror {
         } else {
             (moment, call, path)
         };
-        self.recording.points.push(Point { moment, call, path: path.to_owned(), steps, at: Instant::now() });
+        let point = Point { moment, call, path: path.to_owned(), steps, at: Instant::now() };
+        self.is_killed |= self.kills.as_mut().is_some_and(|kills| kills(&point));
+        self.recording.points.push(point);
         Ok(())
     }
 

@@ -78,7 +78,9 @@ pub(super) fn intent(view: &View, tid: Tid, call: NameCall) -> Intent {
             _ => Intent::OtherResize,
         },
         NameCall::MakeFolder(name) => find(name).map_or(Intent::OtherChange, |found| create(found, true)),
-        NameCall::MakeOther(name) => find(name).map_or(Intent::OtherChange, |found| create(found, false)),
+        NameCall::MakeOther(name) | NameCall::Link { to: name, .. } => {
+            find(name).map_or(Intent::OtherChange, |found| create(found, false))
+        }
         NameCall::Remove(name) => find(name).map_or(Intent::OtherChange, remove),
         NameCall::Rename { from, to, flags } => {
             find(from).zip(find(to)).map_or(Intent::OtherChange, |(from, to)| rename(from, to, flags))

@@ -59,8 +59,12 @@ enum Afterwards {
     SyncMapped(Vec<(Subject, Range<u64>)>),
     /// For each request of Linux AIO, what it does to a file.
     Submit(Vec<Option<Submitted>>),
-    /// Something is created or removed there.
-    Name(PathBuf),
+    Create {
+        path: PathBuf,
+        /// The old name, of a hard link.
+        linked: Option<PathBuf>,
+    },
+    Remove(PathBuf),
     Rename {
         from: Option<PathBuf>,
         to: Option<PathBuf>,
@@ -71,6 +75,14 @@ enum Afterwards {
     /// The tracer cannot tell where its path leads, so it had better fail.
     Unknown,
     AddToMemory(Place),
+}
+
+/// A thread that is held before a call.
+struct Waiting {
+    tid: Tid,
+    due: Instant,
+    /// The number of steps when it came; `None` until the call that was under way then has ended.
+    came_after: Option<usize>,
 }
 
 pub(in crate::linux) struct Recorder {
@@ -91,8 +103,9 @@ pub(in crate::linux) struct Recorder {
     /// Whether a file is mapped that mprotect could make writable.
     has_protected: bool,
     running: Option<(Tid, &'static str, Afterwards)>,
-    /// The threads that wait before a call, each with the earliest time for it.
-    waiting: VecDeque<(Tid, Instant)>,
+    waiting: VecDeque<Waiting>,
+    /// If the call that begins has waited, the number of steps when it came.
+    came_after: Option<usize>,
     /// Why the record is of no use.
     error: Option<io::Error>,
 }
@@ -101,7 +114,7 @@ impl Recorder {
     pub(in crate::linux) fn new(untouched: crate::Untouched, taping: Taping) -> io::Result<Self> {
         Ok(Self {
             view: View::new(untouched),
-            mirror: Mirror::new(taping.root, &taping.files)?,
+            mirror: Mirror::new(taping.root, &taping.files, taping.kills)?,
             memory: Memory::default(),
             pause: taping.pause,
             fails: taping.fails,
@@ -113,6 +126,7 @@ impl Recorder {
             has_protected: false,
             running: None,
             waiting: VecDeque::new(),
+            came_after: None,
             error: None,
         })
     }
@@ -128,10 +142,19 @@ impl Recorder {
         let answer = self.waits(tid, &decoded, pause).and_then(|wait| match wait {
             None => Ok(Answer::Run),
             Some(wait) if self.running.is_some() || !wait.is_zero() => {
-                self.waiting.push_back((tid, Instant::now() + wait));
+                let came_after = self.running.is_none().then(|| self.recording().steps.len());
+                self.waiting.push_back(Waiting { tid, due: Instant::now() + wait, came_after });
                 Ok(Answer::Hold)
             }
-            Some(_) => self.begin(tid, name, decoded),
+            Some(_) if self.is_killed() => Ok(Answer::Hold),
+            Some(_) => self.begin(tid, name, decoded).map(|answer| {
+                if !self.is_killed() {
+                    return answer;
+                }
+                // The point comes before this call.
+                self.running = None;
+                Answer::Hold
+            }),
         });
         answer.unwrap_or_else(|error| {
             // Nothing can be seen of a thread that was killed, and it does not carry out its call.
@@ -202,12 +225,20 @@ impl Recorder {
                 let all = requests.into_iter().map(|request| self.submitted(tid, request));
                 Some(Afterwards::Submit(all.collect::<io::Result<_>>()?))
             }
-            FileCall::Sync { fd } => return self.sync_file(tid, name, fd),
+            FileCall::Sync { fd, is_data_only } => {
+                return self.sync_file(tid, name, fd, if is_data_only { Scope::Data } else { Scope::Full });
+            }
             FileCall::SyncAll { fd } => return self.sync(name, Path::new("/"), Scope::All, fd.map(|_| None)),
             FileCall::SyncMapped { address, length } => {
                 return self.sync_mapped(tid, address..address.saturating_add(length));
             }
-            FileCall::Name(named) => self.change_name(tid, name, named)?,
+            FileCall::Name(named) => {
+                let afterwards = self.change_name(tid, name, named)?;
+                if let Some(error) = afterwards.as_ref().and_then(|it| self.fail_name(name, it)) {
+                    return Ok(Answer::Fail(error));
+                }
+                afterwards
+            }
         };
         Ok(afterwards.map_or(Answer::Run, |afterwards| self.watch(tid, name, afterwards)))
     }
@@ -223,7 +254,7 @@ impl Recorder {
 
     pub(in crate::linux) fn on_end(&mut self, tid: Tid) {
         self.threads.remove(&tid);
-        self.waiting.retain(|(waiting, _)| *waiting != tid);
+        self.waiting.retain(|waiting| waiting.tid != tid);
         self.end_call(tid, None);
     }
 
@@ -238,6 +269,8 @@ impl Recorder {
         {
             self.error.get_or_insert(error);
         }
+        let steps = self.recording().steps.len();
+        self.waiting.iter_mut().for_each(|waiting| _ = waiting.came_after.get_or_insert(steps));
     }
 
     fn record(
@@ -268,7 +301,7 @@ impl Recorder {
                             )?;
                         }
                         Submitted::Sync(file) => {
-                            self.synced(name, &file, Some(Scope::Part(file.id, WHOLE)))?
+                            self.synced(name, &file, Some(Scope::Full(file.id, WHOLE)))?
                         }
                     }
                 }
@@ -285,15 +318,20 @@ impl Recorder {
                 self.mirror.refresh(name, file.id)?;
                 // These move the rest of the file in one step, after having written it back.
                 if mode & (libc::FALLOC_FL_COLLAPSE_RANGE | libc::FALLOC_FL_INSERT_RANGE) != 0 {
-                    self.mirror.push(name, &file.path, Effect::Sync(Scope::Part(file.id, WHOLE)));
+                    self.mirror.push(name, &file.path, Effect::sync(Scope::Data(file.id, WHOLE)));
                 }
             }
             (Afterwards::SyncMapped(parts), _) => {
                 for (file, range) in parts {
-                    self.mirror.push(name, &file.path, Effect::Sync(Scope::Part(file.id, range)));
+                    self.mirror.push(name, &file.path, Effect::sync(Scope::Data(file.id, range)));
                 }
             }
-            (Afterwards::Name(path), _) => {
+            // What is written under the new name has to be set back under the old one too.
+            (Afterwards::Create { path, linked: Some(old) }, _) => {
+                self.mirror.know(&old)?;
+                self.record(tid, name, Afterwards::Create { path, linked: None }, result)?;
+            }
+            (Afterwards::Create { path, .. } | Afterwards::Remove(path), _) => {
                 let object = self.mirror.object_at(&path, None)?;
                 self.name(name, vec![(path, object)])?;
             }
@@ -318,16 +356,20 @@ impl Recorder {
 
     /// When the next call has waited long enough.
     pub(in crate::linux) fn next_due(&self) -> Option<Instant> {
-        self.waiting.iter().map(|(_, due)| *due).min().filter(|_| self.running.is_none())
+        self.waiting.iter().map(|waiting| waiting.due).min().filter(|_| self.running.is_none())
     }
 
     /// Lets the calls go on whose turn it is.
     pub(in crate::linux) fn pass_time(&mut self) {
         while self.running.is_none()
-            && let Some(place) = self.waiting.iter().position(|(_, due)| *due <= Instant::now())
+            && let Some(place) = self.waiting.iter().position(|waiting| waiting.due <= Instant::now())
         {
-            if let Some(call) = self.waiting.remove(place).and_then(|(tid, _)| tid.call()) {
+            if let Some((call, came_after)) =
+                self.waiting.remove(place).and_then(|it| Some((it.tid.call()?, it.came_after)))
+            {
+                self.came_after = came_after;
                 call.tid.answer(self.answer(&call, Duration::ZERO));
+                self.came_after = None;
             }
         }
     }
@@ -337,7 +379,7 @@ impl Recorder {
         if let Err(error) = self.mirror.take_in(folder) {
             self.error.get_or_insert(error);
         }
-        self.mirror.push("sync", Path::new("/"), Effect::Sync(Scope::All));
+        self.mirror.push("sync", Path::new("/"), Effect::sync(Scope::All));
     }
 
     pub(in crate::linux) fn recording(&self) -> &Recording {
@@ -349,8 +391,20 @@ impl Recorder {
         self.running.is_some()
     }
 
+    /// Whether the node is to be killed at once.
+    pub(in crate::linux) fn is_killed(&self) -> bool {
+        self.mirror.is_killed()
+    }
+
+    /// Sets the point before the node is asked to end. No call may be under way.
+    pub(in crate::linux) fn stop(&mut self) {
+        if let Err(error) = self.mirror.point(Moment::Stop, "", Path::new("")) {
+            self.error.get_or_insert(error);
+        }
+    }
+
     /// Sets the last point. No call may be under way.
-    pub(in crate::linux) fn end(&mut self) {
+    fn end(&mut self) {
         if self.mirror.is_over() {
             return;
         }
@@ -377,7 +431,8 @@ impl Recorder {
 
 fn sync_of(opened: &Opened, write: &Write) -> Option<SyncOf> {
     if write.syncs(opened) {
-        return Some(Scope::Part);
+        let is_full = opened.flags & libc::O_SYNC == libc::O_SYNC || write.flags & libc::RWF_SYNC != 0;
+        return Some(if is_full { Scope::Full } else { Scope::Data });
     }
     (opened.flags & libc::O_DIRECT != 0).then_some(Scope::Direct)
 }

@@ -6,7 +6,7 @@ use std::path::Path;
 
 use libc::c_int;
 
-use super::{Afterwards, Recorder, Subject, Submitted, WHOLE, sync_of};
+use super::{Afterwards, Recorder, Subject, Submitted, SyncOf, WHOLE, sync_of};
 use crate::linux::disk::calls::{Request, Write};
 use crate::linux::disk::cut::Cut;
 use crate::linux::disk::mappings::shared_files;
@@ -19,7 +19,7 @@ use crate::record::{Effect, Failure, Moment, Scope};
 const MAX_SUBMITTED: u64 = 0x7fff_f000;
 
 impl Recorder {
-    fn fails(&mut self, failure: Failure, path: &Path) -> bool {
+    pub(super) fn fails(&mut self, failure: Failure, path: &Path) -> bool {
         !self.mirror.is_over() && (self.fails)(failure, path)
     }
 
@@ -66,13 +66,20 @@ impl Recorder {
         Ok(Afterwards::Resize(file.id))
     }
 
-    pub(super) fn sync_file(&mut self, tid: Tid, name: &'static str, fd: c_int) -> io::Result<Answer> {
+    pub(super) fn sync_file(
+        &mut self,
+        tid: Tid,
+        name: &'static str,
+        fd: c_int,
+        scope: SyncOf,
+    ) -> io::Result<Answer> {
         let Some((opened, file)) = self.subject(tid, fd, false)? else { return Ok(Answer::Run) };
         // An ioctl may have cloned another file.
         if opened.about.len() != self.mirror.size(file.id) && !self.submitted.contains(&file.id) {
             self.mirror.refresh("ioctl", file.id)?;
+            self.came_after = None;
         }
-        self.sync(name, &file.path, Scope::Part(file.id, WHOLE), Some(Some(opened.inode())))
+        self.sync(name, &file.path, scope(file.id, WHOLE), Some(Some(opened.inode())))
     }
 
     /// The real sync is skipped. `can_fail` has the file, if there is one.
@@ -85,7 +92,10 @@ impl Recorder {
     ) -> io::Result<Answer> {
         self.mirror.point(Moment::Sync, name, path)?;
         let Some(file) = can_fail.filter(|_| self.fails(Failure::Sync, path)) else {
-            self.mirror.push(name, path, Effect::Sync(scope));
+            // When something was stored to a mapping is not known, so it may have been before this call.
+            let came_after = self.came_after.filter(|_| !self.mirror.has_mappings());
+            let late = came_after.map_or(0, |steps| self.recording().steps.len() - steps);
+            self.mirror.push(name, path, Effect::Sync { scope, late });
             return Ok(Answer::Succeed(0));
         };
         // Linux would report the failure to each other user of the file too, and they may rely on that.
@@ -134,7 +144,7 @@ impl Recorder {
             return Ok(self.watch(tid, "msync", Afterwards::SyncMapped(parts)));
         }
         for (file, range) in parts {
-            self.mirror.push("msync", &file.path, Effect::FailedSync(Scope::Part(file.id, range)));
+            self.mirror.push("msync", &file.path, Effect::FailedSync(Scope::Data(file.id, range)));
         }
         Ok(Answer::Fail(libc::EIO))
     }
@@ -148,7 +158,7 @@ impl Recorder {
     ) -> io::Result<()> {
         let Some(scope) = scope else { return Ok(()) };
         self.mirror.point(Moment::Sync, name, &file.path)?;
-        self.mirror.push(name, &file.path, Effect::Sync(scope));
+        self.mirror.push(name, &file.path, Effect::sync(scope));
         Ok(())
     }
 }

@@ -7,7 +7,7 @@ use super::{Afterwards, Recorder, Subject, is_cache};
 use crate::linux::disk::calls::{Name, NameCall};
 use crate::linux::disk::view::{Inode, Medium, Place};
 use crate::linux::tracee::Tid;
-use crate::record::{Change, Effect, Id, Moment, Naming, Step};
+use crate::record::{Change, Effect, Failure, Id, Moment, Naming, Step};
 
 impl Recorder {
     pub(super) fn change_name(
@@ -19,6 +19,7 @@ impl Recorder {
         let place = |name: Name| self.view.place(tid, name);
         let on_disk =
             |place: Place| Some(place.path).filter(|path| place.medium == Medium::Disk && !is_cache(path));
+        let mut linked = None;
         let (found, creates, size) = match call {
             NameCall::Rename { from, to, flags } => {
                 let Some((from, to)) = place(from).zip(place(to)) else {
@@ -41,13 +42,20 @@ impl Recorder {
                 let Some(found) = place(name) else { return Ok(Some(Afterwards::Unknown)) };
                 (found, true, None)
             }
+            NameCall::Link { from, to } => {
+                let Some(found) = place(to) else { return Ok(Some(Afterwards::Unknown)) };
+                linked = place(from)
+                    .filter(|old| matches!(old.look(), Ok(Some(about)) if about.is_file()))
+                    .and_then(on_disk);
+                (found, true, None)
+            }
             NameCall::Remove(name) => {
                 let Some(found) = place(name) else { return Ok(Some(Afterwards::Unknown)) };
                 self.memory.remove(&found);
                 let is_there = found.look()?.is_some();
                 let Some(path) = on_disk(found).filter(|_| is_there) else { return Ok(None) };
                 self.mirror.know(&path)?;
-                return Ok(Some(Afterwards::Name(path)));
+                return Ok(Some(Afterwards::Remove(path)));
             }
         };
         let about = found.look()?;
@@ -56,13 +64,35 @@ impl Recorder {
         }
         let Some(path) = on_disk(found) else { return Ok(None) };
         Ok(match (about, size) {
-            (None, _) if creates => self.mirror.know(&path).map(|_| Some(Afterwards::Name(path)))?,
+            (None, _) if creates => {
+                self.mirror.know(&path).map(|_| Some(Afterwards::Create { path, linked }))?
+            }
             (Some(about), Some(size)) if about.is_file() => match self.mirror.know(&path)? {
                 Some(id) => Some(self.resize(name, Subject { id, path }, Inode::of(&about), size)?),
                 None => Some(Afterwards::Unknown),
             },
             (Some(about), Some(_)) if about.is_symlink() && name != "truncate" => Some(Afterwards::Open),
             _ => None,
+        })
+    }
+
+    /// The error of a call that is made to fail.
+    pub(super) fn fail_name(&mut self, name: &'static str, call: &Afterwards) -> Option<libc::c_int> {
+        let (failure, error, path, to) = match call {
+            Afterwards::Create { path, .. } => (Failure::Create, libc::ENOSPC, path, None),
+            Afterwards::Rename { from: Some(from), to: Some(to), .. } => {
+                (Failure::Rename, libc::EIO, from, Some(to))
+            }
+            _ => return None,
+        };
+        self.fails(failure, to.unwrap_or(path)).then(|| {
+            self.mirror.push_step(Step {
+                call: name,
+                path: path.clone(),
+                to: to.cloned(),
+                effect: Effect::Failed,
+            });
+            error
         })
     }
 
@@ -109,6 +139,7 @@ impl Recorder {
         let mut names = Vec::new();
         for (path, object) in &paths {
             let (folder, name) = self.mirror.place(path)?;
+            self.mirror.touch(folder);
             names.push(Naming { folder, name: name.to_owned(), object: *object });
             if let Some(object) = *object {
                 self.mirror.moved(object, path);

@@ -1,6 +1,6 @@
 //! `harness crash`: tries the crash points of a storage engine.
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
 use clap::Args;
@@ -15,7 +15,7 @@ use super::{EXIT_BROKEN, EXIT_INTERRUPTED, EXIT_USAGE, names};
 use crate::output::disk;
 use crate::run::interrupt::Interrupt;
 use crate::runner::progress::Board;
-use crate::search::crash::{Options, Subject, WholeRuns, search, whole_runs};
+use crate::search::crash::{Commands, Options, Subject, WholeRuns, search, whole_runs};
 use crate::search::hunt::{self, Source};
 use crate::search::trial::Trials;
 use checks::Capability;
@@ -28,16 +28,25 @@ use workload::{Command, Overrides, Workload};
 pub(super) static CRASH: Command =
     Command { name: "crash", needs: &[Capability::Tracer, Capability::Folders] };
 
-/// Try every crash point of a storage engine, with the states that a power loss can leave there
+/// Try every crash point of a storage engine or a command, with the states that a power loss can leave there
 #[derive(Args, Clone, Debug)]
 pub struct CrashArgs {
     /// A file, or a name from `harness list`. Its own faults are ignored
-    #[arg(value_name = "WORKLOAD")]
-    file: PathBuf,
+    #[arg(value_name = "WORKLOAD", required_unless_present = "run", conflicts_with_all = ["setup", "run", "check"])]
+    file: Option<PathBuf>,
+    /// In the place of a workload: a shell command that fills an empty folder. All that it writes is durable
+    #[arg(long, value_name = "COMMAND", requires = "run")]
+    setup: Option<String>,
+    /// In the place of a workload: the shell command that is crashed in that folder
+    #[arg(long, value_name = "COMMAND", requires = "check", conflicts_with_all = ["target", "node", "compose", "protocol"])]
+    run: Option<String>,
+    /// The shell command that fails a state by its exit code. $HARNESS_OUTPUT names a file with what --run had printed by then
+    #[arg(long, value_name = "COMMAND", requires = "run")]
+    check: Option<String>,
     /// How long to search
     #[arg(long = "for", value_name = "TIME", default_value = "5m", value_parser = time)]
     time: Duration,
-    /// Also let each sync and each write fail in turn, with EIO or a full disk
+    /// Also let each sync, write, rename and creation fail in turn, with EIO or a full disk
     #[arg(long)]
     errors: bool,
     /// In a cluster, the node that crashes [default: the first that holds data]
@@ -71,10 +80,16 @@ pub struct CrashArgs {
 pub fn main(args: &CrashArgs) -> Exit {
     let overrides =
         Overrides { ignores_faults: true, started_by: Some(&CRASH), ..args.overrides.overrides() };
-    let Ok(workload) = Workload::load(&names::workload(&args.file), &overrides).inspect_err(show_errors)
-    else {
+    let loaded = match &args.file {
+        Some(file) => Workload::load(&names::workload(file), &overrides),
+        None => Workload::parse(Commands::WORKLOAD, "commands.toml".as_ref(), &overrides),
+    };
+    let Ok(mut workload) = loaded.inspect_err(show_errors) else {
         return Ok(EXIT_USAGE);
     };
+    // Searches of two programs get two folders.
+    let program = args.run.as_ref().and_then(|line| Path::new(line.split_whitespace().next()?).file_stem());
+    program.into_iter().for_each(|program| workload.name = program.to_string_lossy().into_owned());
     show_assumed(&workload);
     perform(args, &workload)
 }
@@ -92,13 +107,28 @@ fn perform(args: &CrashArgs, workload: &Workload) -> Exit {
             "--errors cannot be tried where each state takes a whole run (docs/crash.md); the fault `disk` can",
         ));
     }
+    let of_one_node = [(args.run.is_some(), "--run"), (workload.cluster.may_lose_tail, "`may-lose-tail`")];
+    if let Some((_, what)) = of_one_node.iter().find(|(is_given, _)| *is_given && !is_recordable) {
+        return Err(usage(format!(
+            "{what} needs a single node without isolation, whose states are built from one record (docs/crash.md)"
+        )));
+    }
+    let subject = match args.run.as_ref().zip(args.check.as_ref()) {
+        Some((run, check)) => {
+            let here =
+                std::env::current_dir().map_err(|error| usage(format!("the current directory: {error}")))?;
+            Subject::of_commands(workload, Commands::new(args.setup.as_deref(), run, check, &here))
+        }
+        None => Subject::of(workload),
+    };
     let run = args.isolation.enter(workload.has_networks(), args.quiet)?;
     let out = super::hunt::folder("crash", workload, args.out.as_deref(), args.partition);
     let (interrupt, trials) = (run.interrupt.clone(), super::hunt::trials(&out, args.jobs, &args.isolation)?);
     let board = Board::new(ProgressMode::choose(args.quiet));
     board.say(&format!("trying crash points for {}; Ctrl-C keeps what was found", show_duration(args.time)));
-    let words = ["crash".to_owned(), args.file.display().to_string()]
-        .into_iter()
+    // Only the reports of a workload have this command.
+    let words = std::iter::once("crash".to_owned())
+        .chain(args.file.iter().map(|file| file.display().to_string()))
         .chain(flags(&args.overrides.overrides()))
         .chain(args.isolation.flags());
     let options = Options {
@@ -116,7 +146,7 @@ fn perform(args: &CrashArgs, workload: &Workload) -> Exit {
         return by_whole_runs(args, workload, options, &trials, (&interrupt, &board));
     }
     let refuse = |why| disk::full(&options.out).map_or((EXIT_USAGE, why), |full| (EXIT_BROKEN, full));
-    let summary = search(&Subject::of(workload), &options, &trials, &interrupt, &board).map_err(refuse)?;
+    let summary = search(&subject, &options, &trials, &interrupt, &board).map_err(refuse)?;
     if let Some(why) = &summary.problem {
         eprintln!("error: {why}");
     }

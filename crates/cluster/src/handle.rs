@@ -217,6 +217,16 @@ impl Cluster {
         Ok(())
     }
 
+    /// What a node reads as its `boot_id`, unless that is the machine's.
+    pub fn boot_id(&self, node: &str) -> Option<String> {
+        self.shared.nodes.get(node)?.lock().boot_id.clone()
+    }
+
+    /// From its next start on, a node reads a `boot_id` that it has had before.
+    pub fn restore_boot_id(&self, node: &str, id: Option<String>) {
+        self.shared.nodes.get(node).into_iter().for_each(|known| known.lock().boot_id.clone_from(&id));
+    }
+
     /// Sends a signal to the node's process group, then to its processes outside the group.
     ///
     /// # Errors

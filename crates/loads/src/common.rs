@@ -64,6 +64,13 @@ impl Common {
         Self(Mutex::new(Shared { live, made, prefix: prefix.into(), ..Shared::default() }))
     }
 
+    /// Goes on counting where this has got to, and knows of no operation.
+    pub fn resumed(&self) -> Self {
+        let Shared { elements, live, made, prefix, .. } = &*self.lock();
+        let (live, prefix) = (live.clone(), Arc::clone(prefix));
+        Self(Mutex::new(Shared { elements: *elements, live, made: *made, prefix, ..Shared::default() }))
+    }
+
     /// `message` as one of this run. A log may take it for an id that holds in all topics.
     pub fn own_message(&self, message: Value) -> Value {
         match &*self.lock().prefix {

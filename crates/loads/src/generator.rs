@@ -66,7 +66,7 @@ impl Turn {
             return Value::int(number);
         }
         let mut text = format!("v{number}.");
-        text.extend(std::iter::repeat_n('x', bytes.saturating_sub(text.len())));
+        text.extend(padding(&text).take(bytes.saturating_sub(text.len())));
         Value::Text(text.into())
     }
 
@@ -75,10 +75,22 @@ impl Turn {
         let mut text = format!("m{}", self.number);
         if text.len() < bytes {
             text.push('.');
-            text.extend(std::iter::repeat_n('x', bytes.saturating_sub(text.len())));
+            text.extend(padding(&text).take(bytes.saturating_sub(text.len())));
         }
         Value::Text(text.into())
     }
+}
+
+/// The letters that fill a value or message up to its size, after its `head`, such as `v100017.`. They differ from value to
+/// value, so that a mix of two shows, and they carry five bits each, so that compression leaves most of them.
+pub fn padding(head: &str) -> impl Iterator<Item = char> + use<> {
+    /// Without vowels, digits and the letters of `WRN` and `FTL`, they spell nothing that is looked for in logs or messages.
+    const LETTERS: &[u8; 32] = b"bcdfghjkmnpqstvwxzBCDGHJKMPQSVXZ";
+    let mut rng = histories::seed::Rng::new(0, head);
+    let twelve = |bits: u64| {
+        (0..12).map(move |place| char::from(LETTERS[(bits >> (5 * place)) as usize % LETTERS.len()]))
+    };
+    std::iter::repeat_with(move || rng.bits()).flat_map(twelve)
 }
 
 /// What a client's generator is made with.

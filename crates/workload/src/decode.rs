@@ -199,6 +199,12 @@ pub(super) fn decode_changed(
         explain_fewer_nodes(&mut errors.list, &before, &now);
         errors
     })?;
+    if workload.cluster.may_lose_tail && !overrides.ignores_faults {
+        workload
+            .cluster
+            .doubts
+            .push("`may-lose-tail` allows losses that only `harness crash` can judge".to_owned());
+    }
     let guessed = histories::sorted(workload.containers().filter_map(|it| it.guessed_user.clone()));
     let of_user = |user| {
         format!(

@@ -372,6 +372,8 @@ pub struct ClusterSpec {
     pub durability: Durability,
     /// `sync-setup`: what the nodes have written before the load counts as synced.
     pub syncs_setup: bool,
+    /// `may-lose-tail`
+    pub may_lose_tail: bool,
     /// `file-system`
     pub file_system: tracer::FileSystem,
     /// `tie`: which of two writes with equal timestamps must win; `None`: either, if all nodes agree.

@@ -3,6 +3,7 @@
 //! A whole run costs more than the start of a small program. A rig keeps its network, namespaces, warden and clients, and its
 //! history is handed out in parts, one for each life of the node.
 
+mod command;
 mod first_life;
 mod place;
 mod recovery;
@@ -11,15 +12,18 @@ use std::fs::File;
 use std::io::{self, Read as _, Seek as _};
 use std::path::Path;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant, SystemTime};
 
 use tracer::Tracer;
-use tracer::record::{Fails, Files, Recording, Taping};
+use tracer::record::{Fails, Files, Kills, Point, Recording, Taping};
 
-pub use self::first_life::{LoadRun, SPARE_TIME};
+pub use self::command::{Ran, Step};
+pub use self::first_life::LoadRun;
 use self::place::Place;
-pub use self::recovery::Restart;
+pub use self::recovery::{Restart, Sequel};
 use super::context::RunContext;
+use super::events::Ended;
 use super::folder::Folder;
 use super::options::Options;
 use super::outcome::Outcome;
@@ -47,7 +51,30 @@ pub struct Rig<'a> {
     system: System,
     /// Where a history is put to be judged.
     desk: Folder,
-    has_started_programs: bool,
+    /// Whether the node was killed at a point of this life.
+    is_killed: Arc<AtomicBool>,
+}
+
+/// What a life begins with.
+pub struct Start<'a> {
+    pub files: Files,
+    /// What any life has found at the paths that it touched.
+    pub originals: &'a Files,
+    /// Whether the last life of this rig has left just these files, so that they are not built anew.
+    pub is_in_place: bool,
+    pub watch: Watch,
+}
+
+/// What befalls the node's calls. By default nothing does.
+pub struct Watch {
+    pub fails: Fails,
+    pub kills: Kills,
+}
+
+impl Default for Watch {
+    fn default() -> Self {
+        Self { fails: Box::new(|_, _| false), kills: Box::new(|_| false) }
+    }
 }
 
 /// One life of the node.
@@ -59,8 +86,17 @@ pub struct Lived {
     pub recording: Recording,
     /// Why the node never became ready.
     pub unready: Option<Failure>,
-    /// How many of the writes that it was offered were tried, and whether the last succeeded.
-    pub written: (usize, bool),
+    /// Whether it has taken a write after its recovery.
+    pub has_written: bool,
+    /// Knows the values that are used up.
+    pub plan: Arc<Plan>,
+    pub boot_id: Option<String>,
+}
+
+impl AsRef<Lived> for Lived {
+    fn as_ref(&self) -> &Lived {
+        self
+    }
 }
 
 fn sentence(error: SetupError) -> String {
@@ -94,7 +130,7 @@ impl<'a> Rig<'a> {
         // A single node has no peers to catch up with, so it mostly shows at once all that it ever will.
         hasty.settle.after.get_or_insert(Duration::ZERO);
         hasty.settle.within = hasty.settle.within.min(HASTE);
-        Ok(Self { workload, hasty, options, place, system, desk, has_started_programs: false })
+        Ok(Self { workload, hasty, options, place, system, desk, is_killed: Arc::default() })
     }
 
     /// Whether other rigs can work beside it.
@@ -129,17 +165,23 @@ impl<'a> Rig<'a> {
         Arc::new(Plan::new(&self.workload.load, self.workload.seed, 1))
     }
 
-    /// Prepares a life on `files`, and returns where its part of the history begins. `originals`: what any life has found at the
-    /// paths that it touched.
-    fn begin(
-        &mut self,
-        (files, originals): (Files, &Files),
-        pause: Duration,
-        fails: Fails,
-    ) -> Result<u64, String> {
-        let files = self.place.install(files, originals)?;
+    /// Prepares a life, and returns where its part of the history begins.
+    fn begin(&mut self, start: Start<'_>, pause: Duration) -> Result<u64, String> {
+        let Start { files, originals, is_in_place, watch: Watch { fails, mut kills } } = start;
+        let files = self.place.complete(files, originals);
+        if !is_in_place {
+            self.place.install(&files)?;
+        }
+        self.is_killed = Arc::default();
+        let is_killed = Arc::clone(&self.is_killed);
+        let kills = move |point: &Point| {
+            let does = kills(point);
+            is_killed.fetch_or(does, Ordering::Relaxed);
+            does
+        };
         let (shared, node) = (self.shared(), self.node());
-        let taping = Taping { root: self.place.root().to_owned(), files, pause, fails };
+        let taping =
+            Taping { root: self.place.root().to_owned(), files, pause, fails, kills: Box::new(kills) };
         self.tracer()?
             .record(taping)
             .map_err(|error| format!("the files of {node} cannot be recorded: {error}"))?;
@@ -157,29 +199,44 @@ impl<'a> Rig<'a> {
         Ok(shared.recorder.written().bytes)
     }
 
-    /// Records what has happened to the node's process. Returns whether it has ended, for which it waits up to `timeout`.
-    fn has_ended(&self, is_expected: bool, timeout: Duration) -> Result<bool, String> {
-        let shared = self.shared();
+    /// Records what has happened to the node's process. Returns how it has ended, for which it waits up to `timeout`.
+    fn await_end(&self, is_expected: bool, timeout: Duration) -> Result<Option<Ended>, String> {
         while let Some(end) = self.system.events.next_end(timeout)? {
             if end.node == self.node() {
-                shared.note_exit(&end.node, &end.exit, is_expected);
-                return Ok(true);
+                self.shared().note_exit(
+                    &end.node,
+                    &end.exit,
+                    is_expected || self.is_killed.load(Ordering::Relaxed),
+                );
+                return Ok(Some(end));
             }
         }
-        Ok(false)
+        Ok(None)
     }
 
-    /// Starts the client program, when the node is first ready.
-    fn start_programs(&mut self) -> Result<(), String> {
-        if std::mem::replace(&mut self.has_started_programs, true) {
-            return Ok(());
-        }
+    fn has_ended(&self, is_expected: bool, timeout: Duration) -> Result<bool, String> {
+        self.await_end(is_expected, timeout).map(|end| end.is_some())
+    }
+
+    fn start_programs(&self) -> Result<(), String> {
         programs::start(&self.system, self.options).map_err(|failure| told(&failure))
     }
 
+    /// A driver must not remember anything of a life that the next state has not had.
+    fn end_programs(&self) {
+        self.shared().programs.iter().for_each(|programs| self.system.runtime.block_on(programs.rest()));
+    }
+
     /// Ends a life whose part of the history begins at `offset`. `is_noted`: whether the end of its process has been recorded.
-    fn end(&mut self, offset: u64, is_noted: bool, unready: Option<Failure>) -> Result<Lived, String> {
+    fn end(
+        &mut self,
+        offset: u64,
+        plan: Arc<Plan>,
+        is_noted: bool,
+        unready: Option<Failure>,
+    ) -> Result<Lived, String> {
         let (shared, node) = (self.shared(), self.node());
+        self.end_programs();
         let has_ended = is_noted || !shared.cluster.is_started(node) && self.has_ended(false, END_WITHIN)?;
         shared.assertions.hand_over();
         shared.recorder.flush();
@@ -200,9 +257,9 @@ impl<'a> Rig<'a> {
         if let Some(error) = error {
             return Err(format!("the files of {node} cannot be recorded: {error}"));
         }
-        let epoch = shared.recorder.clock();
+        let (epoch, boot_id) = (shared.recorder.clock(), shared.cluster.boot_id(node));
         self.place.remember(&self.system.shared, &recording.found)?;
-        Ok(Lived { lines: lines?, epoch, recording, unready, written: (0, false) })
+        Ok(Lived { lines: lines?, epoch, recording, unready, has_written: false, plan, boot_id })
     }
 
     /// Applies the workload's checks to a history.

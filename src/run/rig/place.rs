@@ -48,13 +48,16 @@ impl Place {
         self.view.as_ref().map_or(Path::new("/"), |(_, path)| path)
     }
 
-    /// Gives the node `files`, and sets back all else that it has touched. Returns both together.
-    pub fn install(&mut self, mut files: Files, originals: &Files) -> Result<Files, String> {
+    /// `files`, and all else that the node has touched as it was before.
+    pub fn complete(&mut self, mut files: Files, originals: &Files) -> Files {
         self.originals.fill_in(originals);
         files.fill_in(&self.originals);
+        files
+    }
+
+    pub fn install(&self, files: &Files) -> Result<(), String> {
         let real = |path: &Path| self.root().join(path.strip_prefix("/").unwrap_or(path));
-        files.install(&real).map_err(|error| format!("the files of the node cannot be replaced: {error}"))?;
-        Ok(files)
+        files.install(&real).map_err(|error| format!("the files of the node cannot be replaced: {error}"))
     }
 
     /// # Errors

@@ -1,70 +1,74 @@
-//! A life after a crash: the node starts, is read as at the end of a run, and takes a new write.
+//! A life after a crash: the node starts, is read as at the end of a run, and takes new writes.
 
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use tracer::record::Files;
 use tracer::{Counts, Loss};
 
-use super::{Lived, Rig, record_fault};
+use super::first_life::PAUSE;
+use super::{Lived, Rig, Start, record_fault};
 use crate::run::settle::LastLook;
-use clients::load;
+use clients::load::{self, Plan};
 use histories::history::machine::MachineEvidence;
 use histories::history::nemesis::{Edge, Event, Exit};
 use histories::history::{History, Phase};
-use loads::Invoke;
 use reports::results::Failure;
 
-/// A crash, and what is asked of the node after it.
+/// What is asked of a node that has started after a crash.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub enum Sequel {
+    /// The load had not been set up.
+    Nothing,
+    Reads,
+    /// After the reads.
+    Write,
+    /// After the reads, for this long.
+    Load(Duration),
+}
+
+/// A crash, and what follows it.
 pub struct Restart<'a> {
-    pub files: Files,
-    /// As in [`LoadRun`](super::LoadRun).
-    pub originals: &'a Files,
+    pub start: Start<'a>,
     /// The history until the crash, as text and as it reads.
     pub before: (&'a str, &'a History),
     /// The time 0 of that history.
     pub epoch: Instant,
-    pub loss: (Loss, Counts),
-    /// Whether the node only has to start, as the load had not been set up.
-    pub only_starts: bool,
-    /// They are tried until one succeeds.
-    pub writes: &'a [Invoke],
+    /// `None`: it is a kill, so the machine keeps its `boot_id`.
+    pub loss: Option<(Loss, Counts)>,
+    /// Those of the life that has crashed.
+    pub boot_id: Option<String>,
+    pub plan: &'a Plan,
+    pub sequel: Sequel,
     /// Whether the node has all of `settle.within` to show what is missing.
     pub is_patient: bool,
     pub stop: &'a dyn Fn() -> bool,
 }
 
 impl Rig<'_> {
-    /// The lines of this life begin with the power loss.
+    /// The lines of this life begin with the crash.
     ///
     /// # Errors
     /// The harness cannot go on.
     pub fn recover(&mut self, restart: Restart<'_>) -> Result<Lived, String> {
-        let Restart {
-            files,
-            originals,
-            before: (text, before),
-            epoch,
-            loss,
-            only_starts,
-            writes,
-            is_patient,
-            stop,
-        } = restart;
-        let offset = self.begin((files, originals), Duration::ZERO, Box::new(|_, _| false))?;
+        let Restart { start, before: (text, before), epoch, loss, boot_id, plan, sequel, is_patient, stop } =
+            restart;
+        let pause = if matches!(sequel, Sequel::Load(_)) { PAUSE } else { Duration::ZERO };
+        let (offset, resumed) = (self.begin(start, pause)?, Arc::new(plan.resumed()));
         let (shared, node) = (Arc::clone(&self.system.shared), self.node().to_owned());
+        if loss.is_none() {
+            shared.cluster.restore_boot_id(&node, boot_id);
+        }
         shared.recorder.oversized.begin_after(text.lines());
         shared.targets.recall(self.workload.load.kind, &before.ops);
-        self.record_power_loss(before, epoch, loss);
+        self.record_crash(before, epoch, loss);
         self.phase(Phase::Heal);
         let (healed, pid) = (Instant::now(), shared.start(&node)?);
         let ready = Arc::clone(&shared).await_ready(0, node.clone(), pid);
         if let Err(what) = self.system.runtime.block_on(unless(stop, ready)) {
             // Its output may have ended a moment before its process.
             let is_noted = self.has_ended(false, Duration::from_millis(100))?;
-            return self.end(offset, is_noted, Some(Failure { what, ..Failure::default() }));
+            return self.end(offset, resumed, is_noted, Some(Failure { what, ..Failure::default() }));
         }
-        self.start_programs()?;
         let (plan, runtime) = (&self.plan(), &self.system.runtime);
         plan.recall(&before.ops);
         let workload = if is_patient { self.workload } else { &self.hasty };
@@ -78,15 +82,28 @@ impl Rig<'_> {
             is_thorough: false,
             cut_short,
         };
-        if only_starts || look.perform(healed) {
+        if sequel == Sequel::Nothing || look.perform(healed) {
             self.phase(Phase::Done);
         }
-        let writing = load::write_one(plan, &shared.targets, writes, workload.settle.within, cut_short);
-        let written = runtime.block_on(writing);
-        self.end(offset, false, None).map(|lived| Lived { written, ..lived })
+        let (has_written, has_ended) = match sequel {
+            Sequel::Nothing | Sequel::Reads => (false, false),
+            Sequel::Write => (
+                runtime.block_on(load::write_one(
+                    &resumed,
+                    &shared.targets,
+                    workload.settle.within,
+                    cut_short,
+                )),
+                false,
+            ),
+            Sequel::Load(time) => {
+                (true, self.start_programs().and_then(|()| self.perform(&resumed, time, stop))?)
+            }
+        };
+        self.end(offset, resumed, has_ended, None).map(|lived| Lived { has_written, ..lived })
     }
 
-    fn record_power_loss(&self, before: &History, epoch: Instant, (loss, counts): (Loss, Counts)) {
+    fn record_crash(&self, before: &History, epoch: Instant, loss: Option<(Loss, Counts)>) {
         let (shared, node) = (self.shared(), self.node());
         if before.phase_began_ns(Phase::Main).is_none() {
             self.phase(Phase::Main);
@@ -94,17 +111,20 @@ impl Rig<'_> {
         for open in before.faults.iter().filter(|fault| fault.ended_ns.is_none()) {
             record_fault(shared, &open.f, open.id, Edge::End, &open.label);
         }
-        let (id, label) = (before.faults.len() as u64, format!("power loss of {node}"));
-        record_fault(shared, "power-loss", id, Edge::Begin, &label);
+        let (f, noun) = if loss.is_some() { ("power-loss", "power loss of") } else { ("kill", "kill") };
+        let (id, label) = (before.faults.len() as u64, format!("{noun} {node}"));
+        record_fault(shared, f, id, Edge::Begin, &label);
         if let Some(life) =
             before.lives.get(node).and_then(|lives| lives.last()).filter(|life| life.ended_ns.is_none())
         {
             let exit = Exit { pid: Some(life.pid), signal: Some(libc::SIGKILL), code: None };
             shared.recorder.nemesis(Some(node), &Event::Exit { exit, expected: true, log: Vec::new() });
         }
-        let seen = shared.machines.evidence(node, loss, counts, shared.targets.written(), epoch);
-        shared.recorder.machine(&MachineEvidence { of_fault: id, node: node.to_owned(), seen });
-        record_fault(shared, "power-loss", id, Edge::End, &label);
+        if let Some((loss, counts)) = loss {
+            let seen = shared.machines.evidence(node, loss, counts, shared.targets.written(), epoch);
+            shared.recorder.machine(&MachineEvidence { of_fault: id, node: node.to_owned(), seen });
+        }
+        record_fault(shared, f, id, Edge::End, &label);
     }
 }
 

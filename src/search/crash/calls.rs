@@ -3,9 +3,9 @@
 use std::collections::BTreeSet;
 use std::ops::Range;
 
-use tracer::record::{Change, Effect, Failure, Fate, Moment, Scope, Step};
+use tracer::record::{Change, Effect, Failure, Fate, Moment, Recording, Scope, Step};
 
-use super::life::{Injection, Origin, Stage, State};
+use super::life::{Course, Injection, Origin, Stage, State};
 use super::places::Home;
 
 /// The most calls of one life that a finding lists.
@@ -22,9 +22,15 @@ fn call(step: &Step, home: &Home) -> String {
         (Effect::Change(Change::Resize { .. }), _) if step.call == "open" => ", O_TRUNC".to_owned(),
         (Effect::Change(Change::Names(_)), _) if step.call == "open" => ", O_CREAT".to_owned(),
         (Effect::Change(Change::Resize { from, to, .. }), _) => format!(", from {from} to {to} bytes"),
-        (Effect::Sync(Scope::Direct(..)), _) => return "  which has O_DIRECT".to_owned(),
-        (Effect::Sync(_), _) if !step.call.contains("sync") => return "  which syncs these bytes".to_owned(),
-        (Effect::Sync(Scope::Part(_, range)), _) if range.end < u64::MAX => format!(", {}", span(range)),
+        (Effect::Sync { scope: Scope::Direct(..), .. }, _) => return "  which has O_DIRECT".to_owned(),
+        (Effect::Sync { .. }, _) if !step.call.contains("sync") => {
+            return "  which syncs these bytes".to_owned();
+        }
+        (Effect::Sync { scope: Scope::Data(_, range) | Scope::Full(_, range), .. }, _)
+            if range.end < u64::MAX =>
+        {
+            format!(", {}", span(range))
+        }
         _ => String::new(),
     };
     format!("{}({path}{more})", step.call)
@@ -39,12 +45,21 @@ fn changes_nothing(step: &Step) -> bool {
     matches!(&step.effect, Effect::Change(Change::Write { sectors, .. }) if sectors.is_empty())
 }
 
-fn fate(state: &State, step: &Step, fate: Fate) -> String {
-    let is_append =
-        matches!(&step.effect, Effect::Change(Change::Write { range, size, .. }) if range.end > *size);
+/// Whether a listing has the step. Attributes are never lost.
+fn is_shown(step: &Step) -> bool {
+    !matches!(step.effect, Effect::Change(Change::Attributes(..))) && !changes_nothing(step)
+}
+
+fn fate(state: &State, number: usize) -> String {
+    let (crash, step) = (state.crash(), &state.life.recording.steps[number]);
     let zeros =
-        if state.lost.leaves_zeros && is_append { ", but the file has grown, with zeros" } else { "" };
-    match (fate, &step.effect) {
+        if crash.leaves_zeros(number, &state.lost) { ", but the file has grown, with zeros" } else { "" };
+    match (crash.fate(number, &state.lost), &step.effect) {
+        (_, Effect::Sync { late, .. })
+            if state.lost.steps().iter().any(|it| (number.saturating_sub(*late)..number).contains(it)) =>
+        {
+            "began before the lost call".to_owned()
+        }
         (_, Effect::FailedSync(_) | Effect::Failed) => "FAILS".to_owned(),
         (_, Effect::ShortWrite) => "is CUT SHORT by a full disk, to:".to_owned(),
         _ if changes_nothing(step) => "changes nothing".to_owned(),
@@ -62,7 +77,7 @@ fn fate(state: &State, step: &Step, fate: Fate) -> String {
 fn relevant(state: &State, most: usize) -> BTreeSet<usize> {
     let (crash, steps, lost) = (state.crash(), &state.life.recording.steps, state.lost.steps());
     let end = crash.point().steps;
-    let is_sync = |step: &usize| matches!(steps[*step].effect, Effect::Sync(_));
+    let is_sync = |step: &usize| matches!(steps[*step].effect, Effect::Sync { .. });
     let failed =
         (0..end).filter(|step| steps[*step].effect.is_failure()).flat_map(|step| step..end.min(step + 2));
     let first = lost.first().copied().unwrap_or(end);
@@ -71,10 +86,6 @@ fn relevant(state: &State, most: usize) -> BTreeSet<usize> {
             && steps[*step].call.contains("sync")
             && steps.get(first).is_none_or(|it| it.path == steps[*step].path)
     });
-    let is_shown = |step: &usize| {
-        !matches!(steps[*step].effect, Effect::Change(Change::Attributes(..)))
-            && !changes_nothing(&steps[*step])
-    };
     // Without a loss, the last calls are all there is to see.
     let since = first.saturating_sub(if lost.is_empty() || most > BRIEF { most } else { 2 });
     let ends = |all: Vec<usize>| {
@@ -84,7 +95,7 @@ fn relevant(state: &State, most: usize) -> BTreeSet<usize> {
     for step in failed
         .chain(ends(lost).take(most / 2 + 1))
         .chain(last_sync)
-        .chain(ends((since..end).filter(is_shown).collect()))
+        .chain(ends((since..end).filter(|step| is_shown(&steps[*step])).collect()))
     {
         if chosen.len() < most {
             chosen.insert(step);
@@ -96,25 +107,36 @@ fn relevant(state: &State, most: usize) -> BTreeSet<usize> {
 /// A line for each call of each life that leads to `state`, with what became of it.
 pub fn lines(state: &State, home: &Home, most: usize) -> Vec<String> {
     let mut rows: Vec<(String, String)> = Vec::new();
-    for (number, state) in state.chain().into_iter().enumerate() {
-        let (crash, steps) = (state.crash(), &state.life.recording.steps);
-        rows.extend((number > 0).then(|| ("the program starts again".to_owned(), String::new())));
+    let chain = state.chain();
+    for (number, state) in chain.iter().copied().enumerate() {
+        // The next life has the calls that a kill has left unsynced.
+        if state.course == Course::Kill && number + 1 < chain.len() {
+            continue;
+        }
+        let (crash, Recording { steps, inherited, .. }) = (state.crash(), &state.life.recording);
+        let mut restart = match state.life.course() {
+            None => None,
+            Some(Course::Kill) => Some((*inherited, "the program is KILLED, and starts again")),
+            Some(Course::Write | Course::Load) => Some((0, "the program starts again")),
+        };
         let (chosen, point) = (relevant(state, most), crash.point());
         let mut next = chosen.first().copied().unwrap_or(point.steps);
         for step in chosen.into_iter().chain([point.steps]) {
-            rows.extend((step > next).then(|| ("…".to_owned(), String::new())));
+            rows.extend(
+                restart.take_if(|(at, _)| *at <= step).map(|(_, text)| (text.to_owned(), String::new())),
+            );
+            rows.extend(steps[next..step].iter().any(is_shown).then(|| ("…".to_owned(), String::new())));
             next = step + 1;
-            rows.extend((step < point.steps).then(|| {
-                (call(&steps[step], home), fate(state, &steps[step], crash.fate(step, &state.lost)))
-            }));
+            rows.extend((step < point.steps).then(|| (call(&steps[step], home), fate(state, step))));
         }
+        let fails = if state.course == Course::Kill { "KILLED" } else { "POWER FAILS" };
         rows.push(match point.moment {
-            Moment::End if state.stage() == Stage::NewWrite => {
-                ("a new write is acknowledged".to_owned(), "POWER FAILS".to_owned())
+            Moment::End if state.stage() == Stage::NewWrite && state.life.course() != Some(Course::Load) => {
+                ("a new write is acknowledged".to_owned(), fails.to_owned())
             }
-            Moment::End => (String::new(), "POWER FAILS".to_owned()),
+            Moment::Stop | Moment::End => (String::new(), fails.to_owned()),
             Moment::Sync if !point.call.contains("sync") => {
-                (String::new(), "POWER FAILS before that call returns".to_owned())
+                (String::new(), format!("{fails} before that call returns"))
             }
             _ => {
                 let shown = steps
@@ -123,7 +145,7 @@ pub fn lines(state: &State, home: &Home, most: usize) -> Vec<String> {
                     .map(|step| call(step, home));
                 (
                     shown.unwrap_or_else(|| format!("{}({})", point.call, home.show(&point.path))),
-                    "POWER FAILS before it takes effect".to_owned(),
+                    format!("{fails} before it takes effect"),
                 )
             }
         });
@@ -139,12 +161,32 @@ pub fn when(state: &State) -> String {
             Failure::Sync => format!("after a sync of {file} has failed with EIO"),
             Failure::Write => format!("after a write to {file} has failed with EIO"),
             Failure::FullDisk => format!("after a write to {file} has met a full disk"),
+            Failure::Rename => format!("after a rename to {file} has failed with EIO"),
+            Failure::Create => format!("after the creation of {file} has failed with ENOSPC"),
         },
-        (_, Stage::FirstStart) => "during the first start".to_owned(),
-        (_, Stage::Recovery) if state.life.is_ready(state.point) => "just after the recovery".to_owned(),
-        (_, Stage::Recovery) => "during the recovery".to_owned(),
-        (_, Stage::NewWrite) => "after the next write".to_owned(),
-        (_, Stage::Load | Stage::Error) => "under the load".to_owned(),
+        (_, stage) => {
+            let (is_end, has_load) =
+                (state.point == state.life.last_point(), state.life.course() == Some(Course::Load));
+            let words = match stage {
+                Stage::FirstStart => "during the first start",
+                Stage::Shutdown if is_end => "after a clean shutdown",
+                Stage::Shutdown => "during a clean shutdown",
+                Stage::Command if is_end => "after the command has ended",
+                Stage::Command => "while the command runs",
+                Stage::Recovery if !state.life.is_ready(state.point) => "during the recovery",
+                Stage::Recovery if has_load => "under a second load",
+                Stage::Recovery => "just after the recovery",
+                Stage::NewWrite if has_load => "after a second load",
+                Stage::NewWrite => "after the next write",
+                Stage::Load | Stage::Error | Stage::Kill | Stage::SecondLoad => "under the load",
+            };
+            words.to_owned()
+        }
     };
-    state.chain().iter().map(of_one).collect::<Vec<_>>().join(", and another ")
+    let then = |state: &State| match state.life.course() {
+        None => "",
+        Some(Course::Kill) => ", and a power loss ",
+        Some(Course::Write | Course::Load) => ", and another ",
+    };
+    state.chain().iter().map(|state| format!("{}{}", then(state), of_one(state))).collect()
 }

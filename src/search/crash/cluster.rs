@@ -10,6 +10,7 @@ use super::progress::Options;
 use super::subject::Subject;
 use crate::run::engine::{Finished, run_controlled};
 use crate::run::interrupt::Interrupt;
+use crate::run::rig::Watch;
 use crate::run::stage::Stage;
 use crate::search::hunt::{Schedule, table, time};
 use crate::search::kind::ViolationKind;
@@ -111,8 +112,8 @@ fn begin_record(stage: &Stage<'_>, node: &str) -> Result<Home, String> {
     let ((place, pid), tracer) =
         place.zip(pid).zip(shared.machines.tracer(node)).ok_or_else(|| format!("{node} does not run"))?;
     let root = format!("/proc/{pid}/root").into();
-    let taping =
-        Taping { root, files: Files::default(), pause: Duration::ZERO, fails: Box::new(|_, _| false) };
+    let Watch { fails, kills } = Watch::default();
+    let taping = Taping { root, files: Files::default(), pause: Duration::ZERO, fails, kills };
     let dir = tracer.record(taping).and_then(|()| shared.plan.nodes[place].process.dir.canonicalize());
     dir.map(Home).map_err(|error| format!("the files of {node} cannot be recorded: {error}"))
 }
@@ -131,7 +132,7 @@ fn schedules(
             Moment::Sync => "at-sync",
             Moment::Rename => "at-rename",
             Moment::Truncation => "at-truncate",
-            Moment::End => continue,
+            Moment::Stop | Moment::End => continue,
         };
         // The directory of the node is at another place in each run, but has its name.
         let path = Some(home.kind_of_file(&point.path))

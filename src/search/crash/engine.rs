@@ -2,24 +2,24 @@
 
 use std::collections::BTreeMap;
 use std::path::Path;
-use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
+use std::sync::{Arc, OnceLock};
 use std::time::{Duration, Instant};
 
 use parking_lot::{Mutex, RwLock};
-use tracer::record::Files;
 
+use super::commands::{self, Obstacle};
 use super::frontier::{Frontier, spots};
 use super::journal::{Line, Outcome};
 use super::life::{Injection, Life, Origin};
 use super::places::Home;
 use super::progress::{Options, Progress, Search, resume};
-use super::state::Tester;
 use super::subject::Subject;
 use super::summary::Summary;
+use super::tester::{Common, Tester};
 use super::worker::Worker;
 use crate::run::interrupt::Interrupt;
-use crate::run::rig::Rig;
+use crate::run::rig::{Rig, Watch};
 use crate::runner::progress::Board;
 use crate::search::trial::Trials;
 use checks::evidence::{Because, Entry};
@@ -30,7 +30,7 @@ const POLL: Duration = Duration::from_millis(20);
 /// Searches, or resumes the search in `options.out`.
 ///
 /// # Errors
-/// The folder cannot be used.
+/// The folder cannot be used, or plain commands fail without a crash.
 pub fn search(
     subject: &Subject,
     options: &Options,
@@ -49,7 +49,11 @@ pub fn search(
         needs_patience: AtomicBool::new(false),
         progress,
     };
-    let problem = search.perform(trials.scratch()).err();
+    let (problem, blindness) = match search.perform(trials.scratch()) {
+        Ok(blindness) => (None, blindness),
+        Err(Obstacle::Usage(why)) if !interrupt.asked() => return Err(why),
+        Err(Obstacle::Usage(why) | Obstacle::Broken(why)) => (Some(why), None),
+    };
     let Progress { frontier, mut summary, .. } = search.progress.into_inner();
     for tried in frontier.tried() {
         *match tried.outcome {
@@ -66,11 +70,19 @@ pub fn search(
     let seen = has_looked.then(Vec::new).ok_or_else(|| {
         let needed = match subject.workload.load.kind.custom {
             Some(_) => "`final` in [load]",
+            None if subject.workload.cluster.may_lose_tail => "a node that keeps some of its writes",
             None => "a load that writes and reads",
         };
         format!("no state was read after a crash that followed an acknowledged write; that needs {needed}, and enough time")
     });
-    summary.evidence = vec![Entry::new(Because::Search, "acknowledged data is read after a crash", seen)];
+    summary.evidence = vec![match subject.commands {
+        Some(_) => Entry::new(
+            Because::Search,
+            "the check notices damaged files",
+            blindness.map_or(Ok(Vec::new()), Err),
+        ),
+        None => Entry::new(Because::Search, "acknowledged data is read after a crash", seen),
+    }];
     let (problem, took_ms) = (summary.problem.take().or(problem), search.began.elapsed().as_millis() as u64);
     Ok(Summary {
         problem: problem.filter(|_| !interrupt.asked()),
@@ -81,32 +93,32 @@ pub fn search(
 }
 
 impl Search<'_> {
-    fn perform(&self, scratch: &Path) -> Result<(), String> {
+    /// Returns why the check of plain commands could find nothing, if that is so.
+    fn perform(&self, scratch: &Path) -> Result<Option<String>, Obstacle> {
         let seed = self.progress().summary.seed;
         let workload = self.subject.placed(scratch, seed);
         let options = self.options.of_runs(scratch, self.interrupt, seed);
-        let originals = RwLock::new(Files::default());
-        let tester = || {
-            Rig::new(&workload, &options).map(|rig| Tester {
-                rig,
-                workload: &workload,
-                originals: &originals,
-            })
-        };
-        let mut testers = vec![tester()?];
+        let (subject, time) = (self.subject, self.subject.record_time(self.options.time));
+        let common =
+            Common { subject, time, scratch, originals: RwLock::default(), prepared: OnceLock::new() };
+        std::fs::create_dir_all(commands::outputs(scratch))
+            .map_err(|error| format!("{}: {error}", scratch.display()))?;
+        let tester =
+            |number| Rig::new(&workload, &options).map(|rig| Tester { rig, number, common: &common });
+        let mut testers = vec![tester(0)?];
         while testers.len() < self.options.jobs
             && testers[0].rig.is_private()
-            && workload.cluster.shared.is_empty()
+            && subject.workload.cluster.shared.is_empty()
             && !self.is_stopped()
         {
-            testers.push(tester()?);
+            testers.push(tester(testers.len())?);
         }
-        let home = Home(testers[0].rig.directories().0.to_owned());
-        let run = self.record_run(&mut testers[0], &home)?;
+        let (home, count) = (testers[0].home(), testers.len() as u32);
+        let (run, blindness) = self.record_run(&mut testers[0], &home)?;
         std::thread::scope(|scope| {
             let (run, home) = (&run, &home);
             let mut workers: Vec<_> =
-                testers.into_iter().map(|tester| Worker { search: self, tester, run, home }).collect();
+                testers.into_iter().map(|tester| Worker { search: self, tester, count, home }).collect();
             // The first state is the plainest. A node that syncs too little is best reported by that one.
             workers[0].step();
             let threads: Vec<_> = workers.into_iter().map(|worker| scope.spawn(|| worker.work())).collect();
@@ -121,7 +133,7 @@ impl Search<'_> {
         });
         let mut progress = self.progress();
         progress.summary.coverage = progress.frontier.coverage(&run);
-        Ok(())
+        Ok(blindness)
     }
 
     fn tell(&self, run: &Life) {
@@ -139,21 +151,33 @@ impl Search<'_> {
     }
 
     /// Records the run from which all states are built, and adds them to the frontier.
-    fn record_run(&self, tester: &mut Tester<'_>, home: &Home) -> Result<Arc<Life>, String> {
+    fn record_run(
+        &self,
+        tester: &mut Tester<'_>,
+        home: &Home,
+    ) -> Result<(Arc<Life>, Option<String>), Obstacle> {
         let calls = Arc::new(Mutex::new(BTreeMap::new()));
         let (counted, at) = (Arc::clone(&calls), home.clone());
         let count = move |failure, path: &Path| {
             *counted.lock().entry((failure, at.kind_of_file(path))).or_insert(0) += 1;
             false
         };
-        let run = self.record(tester, Origin::Load, Box::new(count), Vec::new())?;
-        let (mut left_out, time) = (
-            Vec::from_iter(self.subject.skips_start.map(str::to_owned)),
-            self.subject.record_time(self.options.time),
-        );
+        let (commands, stop) = (self.subject.commands.as_ref(), &|| self.is_stopped());
+        commands.map_or(Ok(()), |commands| tester.prepare(commands, stop))?;
+        let (run, failure) =
+            tester.record(Origin::Load, Watch { fails: Box::new(count), ..Watch::default() }, stop)?;
+        let run = Arc::new(run);
+        let blindness = match (commands, failure) {
+            (Some(_), Some(why)) => return Err(Obstacle::Usage(why)),
+            (None, Some(why)) => return Err(Obstacle::Broken(why)),
+            (Some(commands), None) => tester.try_check(commands, &run, stop)?,
+            (None, None) => tester.must_work(&run).map(|()| None)?,
+        };
+        let (mut left_out, time) =
+            (Vec::from_iter(self.subject.skips_start.map(str::to_owned)), tester.common.time);
         left_out.extend(match &run.recording.limit {
-            Some(limit) => Some(format!("the load after its first {limit}")),
-            None => (time < self.subject.duration).then(|| {
+            Some(limit) => Some(format!("all that comes after the first {limit}")),
+            None => (commands.is_none() && time < self.subject.duration).then(|| {
                 format!("the load after its first {} s, which a longer --for records", time.as_secs())
             }),
         });
@@ -179,6 +203,6 @@ impl Search<'_> {
             fill(&mut progress.frontier);
         }
         progress.summary.left_out = left_out;
-        Ok(run)
+        Ok((run, blindness))
     }
 }

@@ -2,44 +2,43 @@
 
 use std::collections::BTreeSet;
 use std::path::PathBuf;
-use std::sync::LazyLock;
 use std::time::{Duration, Instant};
 
-use regex::Regex;
-
 use super::calls;
-use super::life::{self, Stage, State};
+use super::life::{self, Course, Stage, State};
 use super::places::Home;
-use super::state::{Tester, Verdict};
+use super::state::{Manner, Verdict};
 use super::summary::Finding;
-use crate::search::kind::ViolationKind;
-use reports::results::Results;
+use super::symptom::Symptom;
+use super::tester::Tester;
 
 /// How long a loss is made smaller.
 const SHRINK_FOR: Duration = Duration::from_secs(30);
 /// How often the damaged files are tried again.
 const REPEATS: u32 = 2;
 
-/// What fills the load's values up to their size, also where a report has left out a part of it.
-static PADDING: LazyLock<Regex> = LazyLock::new(|| {
-    // The pattern is fixed.
-    Regex::new(r"x{8,}(… \(\d+ more bytes\) …x*)?").expect("a valid pattern")
-});
-
 /// A state that has failed.
 #[derive(Clone)]
 pub struct Failed {
     pub state: State,
-    pub kind: ViolationKind,
-    pub results: Box<Results>,
+    pub symptom: Symptom,
     pub history: String,
 }
 
+pub enum Pursuit {
+    /// It has no folder yet.
+    Found(Box<Finding>),
+    /// The state does not fail again, so that may have been the work of a busy machine.
+    Gone,
+    /// The way in which the harness builds a state may be the cause.
+    OnlyOnCopies,
+}
+
 /// What may tell two bugs apart before either is made smaller.
-pub fn key(state: &State, kind: &ViolationKind, home: &Home) -> String {
+pub fn key(state: &State, Symptom { kind, error, .. }: &Symptom, home: &Home) -> String {
     let of_crash =
         |state: &&State| format!("{:?} {}", state.stage(), home.kind_of_file(&state.crash().point().path));
-    format!("{kind} {:?}", state.chain().iter().map(of_crash).collect::<Vec<_>>())
+    format!("{kind} {error} {:?}", state.chain().iter().map(of_crash).collect::<Vec<_>>())
 }
 
 /// How a failure is tried again.
@@ -47,22 +46,16 @@ pub fn key(state: &State, kind: &ViolationKind, home: &Home) -> String {
 struct Retry<'a> {
     /// Whether the state after the new write is meant.
     goes_on: bool,
-    is_patient: bool,
-    stop: &'a dyn Fn() -> bool,
+    manner: Manner<'a>,
 }
 
 impl Failed {
-    /// The indices of the operations that show the violation.
-    pub fn proof(&self) -> &[u64] {
-        self.kind.violations(&self.results).next().map_or(&[], |violation| &violation.ops)
-    }
-
     /// The state whose recovery shows the violation. A new write is judged only after the next crash, but may be wrong before it.
     pub fn shown(&self) -> &State {
         let history = life::read(&self.history).map(|record| record.history).unwrap_or_default();
         let is_earlier = |index: &u64| history.op(*index).is_some_and(|op| op.end_ns() <= self.state.time());
-        let is_own =
-            self.kind.check == "recovery" || self.proof().is_empty() || !self.proof().iter().all(is_earlier);
+        let Symptom { kind, proof, .. } = &self.symptom;
+        let is_own = kind.check == "recovery" || proof.is_empty() || !proof.iter().all(is_earlier);
         self.crash(self.state.stage() == Stage::NewWrite && !is_own)
     }
 
@@ -74,20 +67,26 @@ impl Failed {
 }
 
 impl Tester<'_> {
-    fn fails(
-        &mut self,
-        state: State,
-        kind: &ViolationKind,
-        retry: Retry<'_>,
-    ) -> Result<Option<Failed>, String> {
-        let recovered = self.recover(&state, retry.is_patient, retry.stop)?;
+    /// How `state` fails, if it does with the kind of violation that `like` has.
+    fn fails(&mut self, state: State, like: &Symptom, retry: Retry<'_>) -> Result<Option<Failed>, String> {
+        let recovered = self.recover(&state, retry.manner)?;
         match (recovered.after_new_write(), recovered.verdict) {
-            (Some(next), _) if retry.goes_on => self.fails(next, kind, Retry { goes_on: false, ..retry }),
-            (_, Verdict::Failed(found, results)) if found == *kind && !retry.goes_on => {
-                Ok(Some(Failed { state, kind: found, results, history: recovered.history }))
+            (Some(next), _) if retry.goes_on => self.fails(next, like, Retry { goes_on: false, ..retry }),
+            (_, Verdict::Failed(symptom)) if symptom.kind == like.kind && !retry.goes_on => {
+                Ok(Some(Failed { state, symptom: *symptom, history: recovered.history }))
             }
             _ => Ok(None),
         }
+    }
+
+    /// The same if the error is the same too, so that one bug does not turn into another.
+    fn fails_alike(
+        &mut self,
+        state: State,
+        like: &Symptom,
+        retry: Retry<'_>,
+    ) -> Result<Option<Failed>, String> {
+        Ok(self.fails(state, like, retry)?.filter(|failed| failed.symptom.error == like.error))
     }
 
     /// Gives back parts of the loss for as long as the state fails, by delta debugging. Returns whether that came to its end.
@@ -104,11 +103,11 @@ impl Tester<'_> {
                 parts *= 2;
                 continue;
             };
-            if (retry.stop)() || Instant::now() >= until {
+            if (retry.manner.stop)() || Instant::now() >= until {
                 return Ok(false);
             }
             tried.push(lost.clone());
-            if let Some(smaller) = self.fails(State { lost, ..state }, &failed.kind, retry)? {
+            if let Some(smaller) = self.fails_alike(State { lost, ..state }, &failed.symptom, retry)? {
                 (*failed, parts) = (smaller, 2);
             }
         }
@@ -118,7 +117,9 @@ impl Tester<'_> {
     fn coarsen(&mut self, failed: &mut Failed, retry: Retry<'_>) -> Result<(), String> {
         let state = failed.crash(retry.goes_on).clone();
         for lost in state.crash().coarser(&state.lost) {
-            if let Some(coarser) = self.fails(State { lost, ..state.clone() }, &failed.kind, retry)? {
+            if let Some(coarser) =
+                self.fails_alike(State { lost, ..state.clone() }, &failed.symptom, retry)?
+            {
                 *failed = coarser;
                 break;
             }
@@ -129,23 +130,16 @@ impl Tester<'_> {
     /// How often `failed` fails in [`REPEATS`] more recoveries.
     fn repeat(&mut self, failed: &Failed, retry: Retry<'_>) -> Result<u32, String> {
         (0..REPEATS)
-            .map(|_| Ok(u32::from(self.fails(failed.state.clone(), &failed.kind, retry)?.is_some())))
+            .map(|_| Ok(u32::from(self.fails(failed.state.clone(), &failed.symptom, retry)?.is_some())))
             .sum()
     }
 
-    /// `failed` must have had all the time for settling. `None`: it does not fail again, and so may have been the work of a busy
-    /// machine. The finding has no folder yet.
-    pub fn pursue(
-        &mut self,
-        failed: &mut Failed,
-        home: &Home,
-        is_patient: bool,
-        stop: &dyn Fn() -> bool,
-    ) -> Result<Option<Finding>, String> {
-        let retry = Retry { goes_on: false, is_patient, stop };
+    /// `failed` must have had all the time for settling.
+    pub fn pursue(&mut self, failed: &mut Failed, manner: Manner<'_>) -> Result<Pursuit, String> {
+        let retry = Retry { goes_on: false, manner };
         let mut again = self.repeat(failed, retry)?;
         if again == 0 {
-            return Ok(None);
+            return Ok(Pursuit::Gone);
         }
         let (mut smaller, until) = (failed.clone(), Instant::now() + SHRINK_FOR);
         // The crash after a new write mostly only shows what the one before it has done.
@@ -155,16 +149,20 @@ impl Tester<'_> {
         let losses =
             |failed: &Failed| Vec::from_iter(failed.state.chain().iter().map(|state| state.lost.clone()));
         if losses(&smaller) != losses(failed) {
-            match self.fails(smaller.state, &failed.kind, Retry { is_patient: true, ..retry })? {
+            let with = |manner| Retry { manner, ..retry };
+            match self.fails(smaller.state, &failed.symptom, with(Manner { is_patient: true, ..manner }))? {
                 Some(confirmed) => {
                     (again, *failed) =
-                        (self.repeat(&confirmed, Retry { stop: &|| false, ..retry })?, confirmed)
+                        (self.repeat(&confirmed, with(Manner { stop: &|| false, ..manner }))?, confirmed)
                 }
                 None => is_minimal = false,
             }
         }
-        let (state, Failed { kind, results, .. }) = (failed.shown(), &*failed);
-        let story = kind.violations(results).next().map_or("", |violation| &violation.story);
+        if !self.is_to_blame(&failed.state, manner)? {
+            return Ok(Pursuit::OnlyOnCopies);
+        }
+        let (state, home) = (failed.shown(), &self.home());
+        let Symptom { kind, also, story, error, .. } = failed.symptom.clone();
         let chain = state.chain();
         let last = chain.iter().copied().rfind(|state| !state.lost.is_empty()).unwrap_or(state);
         let lost = last
@@ -172,10 +170,12 @@ impl Tester<'_> {
             .steps()
             .into_iter()
             .map(|step| home.kind_of_file(&last.life.recording.steps[step].path));
-        Ok(Some(Finding {
-            story: PADDING.replace_all(story, "xxx…").into_owned(),
-            also: ViolationKind::all(results).into_iter().filter(|other| other != kind).collect(),
-            kind: kind.clone(),
+        Ok(Pursuit::Found(Box::new(Finding {
+            kind,
+            also,
+            story,
+            error,
+            begins_with_kill: chain[0].course == Course::Kill,
             stage: if chain[0].stage() == Stage::Error { Stage::Error } else { last.stage() },
             when: calls::when(state),
             file_system: state.mildest(),
@@ -187,6 +187,6 @@ impl Tester<'_> {
             folder: PathBuf::new(),
             states: Vec::new(),
             after_ms: 0,
-        }))
+        })))
     }
 }

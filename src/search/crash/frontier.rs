@@ -3,13 +3,13 @@
 //! The n-th point of a kind with its m-th state comes at about n times m. So the first point of every kind comes before the second
 //! of any, and neither many points of one kind nor many states at one point keep the others waiting.
 
-use std::collections::{BTreeMap, BTreeSet, HashMap};
+use std::collections::{BTreeMap, BTreeSet, HashMap, VecDeque};
 use std::sync::Arc;
 
 use tracer::record::{Moment, Pattern};
 
 use super::journal::{Outcome, Tried};
-use super::life::{Injection, Life, Origin, Stage};
+use super::life::{Course, Injection, Life, Stage};
 use super::places::{Home, id};
 use super::summary::{Coverage, Share};
 
@@ -29,14 +29,19 @@ pub struct Spot {
     patterns: Vec<Pattern>,
 }
 
-/// The points of a life, but for the end of a recovery, which is tried with the state itself.
+/// The points of a life, but for the end of a recovery, which is tried with the state itself. Of a second load, only the first of
+/// each kind counts.
 pub fn spots(life: &Life, home: &Home) -> Vec<Spot> {
-    let points = (0..life.recording.points.len()).filter(|point| life.stage(*point) != Stage::NewWrite);
-    let spot = |point| {
+    let (mut spots, mut kinds) = (Vec::new(), BTreeSet::new());
+    for point in (0..life.recording.points.len()).filter(|point| life.stage(*point) != Stage::NewWrite) {
         let crash = life.crash(point);
-        Spot { point, kind: home.kind_of_point(&life.recording, &crash), patterns: crash.distinct_patterns() }
-    };
-    points.map(spot).collect()
+        let shutdown = if life.stage(point) == Stage::Shutdown { "shutdown " } else { "" };
+        let kind = format!("{shutdown}{}", home.kind_of_point(&life.recording, &crash));
+        if life.course() != Some(Course::Load) || kinds.insert(kind.clone()) {
+            spots.push(Spot { point, kind, patterns: crash.distinct_patterns() });
+        }
+    }
+    spots
 }
 
 #[derive(Clone)]
@@ -47,6 +52,18 @@ pub struct Candidate {
     pub life: Arc<Life>,
     pub point: usize,
     pub pattern: Pattern,
+    pub course: Course,
+}
+
+impl Candidate {
+    /// The row of the summary in which it counts.
+    pub fn stage(&self) -> Stage {
+        match self.course {
+            Course::Write => self.life.stage(self.point),
+            Course::Kill => Stage::Kill,
+            Course::Load => Stage::SecondLoad,
+        }
+    }
 }
 
 #[derive(Clone)]
@@ -69,6 +86,8 @@ pub struct Frontier {
     /// By turn, and by the order of arrival.
     tasks: BTreeMap<(u64, u64), Task>,
     arrivals: u64,
+    /// The states that a whole load follows, which takes far longer than any other task, and how many have been begun.
+    loads: (VecDeque<Task>, u32),
     /// For each kind of point, apart for recoveries: its number, and how many points of it there are.
     kinds: HashMap<(bool, String), (usize, u64)>,
     own: HashMap<u64, Own>,
@@ -107,13 +126,16 @@ impl Frontier {
             Some(_) => return,
             None => turn,
         };
+        if turn > 0 && matches!(&task, Task::State(Candidate { course: Course::Load, .. })) {
+            return if turn == 1 { self.loads.0.push_front(task) } else { self.loads.0.push_back(task) };
+        }
         self.arrivals += 1;
         self.tasks.insert((turn, self.arrivals), task);
     }
 
     /// Adds the states of a life, which is the recovery of the state `after` if there is one. Returns their number.
     pub fn add(&mut self, life: &Arc<Life>, spots: Vec<Spot>, after: Option<u64>) -> u64 {
-        let (mut count, is_recovery) = (0, matches!(life.origin, Origin::Recovery(_)));
+        let (mut count, is_recovery) = (0, life.course().is_some());
         let mut is_kept = false;
         for Spot { point, kind, patterns } in spots {
             let (name, kinds) = (kind.clone(), self.kinds.len());
@@ -126,25 +148,35 @@ impl Frontier {
             *earlier += 1;
             let (number, ordinal) = (*number, *earlier);
             let name = after.map_or_else(|| format!("{name} {ordinal}"), |after| format!("{after} {point}"));
-            for (rank, pattern) in (0..).zip(patterns) {
-                let id = id(&format!("{name} {pattern:?}"));
+            let mut states: Vec<_> =
+                (0..).zip(&patterns).map(|(rank, it)| (rank, *it, Course::Write)).collect();
+            let (is_end, stage) = (point == life.load_end(), life.stage(point));
+            if !is_recovery && stage != Stage::Command {
+                // A kill differs from a power loss only by what is not synced.
+                states.extend((patterns.len() > 1).then_some((STATES_PER_TURN, Pattern::All, Course::Kill)));
+                let has_load = is_end || ordinal == 1 && stage != Stage::FirstStart;
+                states.extend(has_load.then_some((
+                    if is_end { 0 } else { STATES_PER_TURN },
+                    Pattern::Nothing,
+                    Course::Load,
+                )));
+            }
+            for (rank, pattern, course) in states {
+                let id = id(&format!("{name} {pattern:?} {course:?}"));
                 if after.is_none() && !self.is_own(id) {
                     continue;
                 }
                 count += 1;
+                let candidate = Candidate { id, after, life: Arc::clone(life), point, pattern, course };
                 if after.is_none() {
-                    self.own.insert(id, Own { stage: life.stage(point), place: Some((point, number)) });
+                    self.own.insert(id, Own { stage: candidate.stage(), place: Some((point, number)) });
                 } else if self.kept > MAX_KEPT && ordinal > 1 && !self.urgent.contains(&id) {
                     continue;
                 }
                 is_kept = true;
-                let task = Task::State(Candidate { id, after, life: Arc::clone(life), point, pattern });
-                let is_plainest = after.is_none() && point == life.last_point() && rank == 0;
-                self.push(
-                    id,
-                    if is_plainest { 0 } else { cost * ordinal * (1 + rank / STATES_PER_TURN) },
-                    task,
-                );
+                let is_plainest = after.is_none() && is_end && rank == 0 && course == Course::Write;
+                let turn = if is_plainest { 0 } else { cost * ordinal * (1 + rank / STATES_PER_TURN) };
+                self.push(id, turn, Task::State(candidate));
             }
         }
         self.kept += if is_kept { life.weight() } else { 0 };
@@ -160,11 +192,16 @@ impl Frontier {
     }
 
     pub fn is_empty(&self) -> bool {
-        self.tasks.is_empty()
+        self.tasks.is_empty() && self.loads.0.is_empty()
     }
 
-    pub fn next(&mut self) -> Option<Task> {
-        self.tasks.pop_first().map(|(_, task)| task)
+    /// A whole load comes next if `has_time_for` one after so many others, or if nothing else is left.
+    pub fn next(&mut self, has_time_for: impl Fn(u32) -> bool) -> Option<Task> {
+        let is_due =
+            self.tasks.first_key_value().is_none_or(|((turn, _), _)| *turn > 0 && has_time_for(self.loads.1));
+        let load = is_due.then(|| self.loads.0.pop_front()).flatten();
+        self.loads.1 += u32::from(load.is_some());
+        load.or_else(|| self.tasks.pop_first().map(|(_, task)| task))
     }
 
     /// Whether these files have yet to be tried with so many writes `acknowledged`. From now on they count as tried.

@@ -5,25 +5,46 @@ use std::time::{Duration, Instant};
 
 use serde::{Deserialize, Serialize};
 use tracer::FileSystem;
-use tracer::record::{Crash, Failure, Lost, Recording, Timeline};
+use tracer::record::{Crash, Failure, Lost, Moment, Pattern, Recording, Timeline};
 
+use super::commands::Output;
 use super::transcript::Transcript;
 use crate::run::rig::Lived;
+use clients::load::Plan;
 use histories::history::{History, Phase};
-use loads::{Effect, Invoke, Load, RunRecord};
+use loads::RunRecord;
 
-/// When a crash comes.
+/// When a crash comes, or which sort of lifetime is tried.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Stage {
     FirstStart,
     Load,
+    /// During a clean shutdown, or after it.
+    Shutdown,
+    /// While a plain command runs, or after it.
+    Command,
     /// After a call has failed.
     Error,
-    /// During the recovery from another crash, or the first write after it.
+    /// During the recovery from another crash, or the writes after it.
     Recovery,
-    /// When that write has been acknowledged.
+    /// When these writes have been acknowledged.
     NewWrite,
+    /// [`Course::Kill`]
+    Kill,
+    /// [`Course::Load`]
+    SecondLoad,
+}
+
+/// How a life ends, and how the next goes on after it was read.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Course {
+    /// A power loss, and then one write.
+    Write,
+    /// A kill, and then one write. What was not synced can still be lost in the next crash.
+    Kill,
+    /// A power loss, and then a whole load.
+    Load,
 }
 
 /// A call that is made to fail: the one with this number, from 0, among those that can fail so on this kind of file.
@@ -34,6 +55,7 @@ pub struct Injection {
     pub number: u64,
 }
 
+#[derive(Clone)]
 pub enum Origin {
     Load,
     Error(Injection),
@@ -52,9 +74,13 @@ pub struct Life {
     /// When its process was started, when it was ready, and when the load began; ns.
     started_ns: u64,
     ready_ns: u64,
-    main_ns: u64,
-    /// Writes, each with the time from which on it is in the transcript.
-    writes: Vec<(u64, Invoke)>,
+    pub main_ns: u64,
+    /// The point at which the load has ended.
+    load_end: usize,
+    pub plan: Arc<Plan>,
+    pub boot_id: Option<String>,
+    /// What a plain command has printed.
+    pub output: Option<Output>,
 }
 
 /// The files that a crash leaves, with the history until then.
@@ -63,6 +89,9 @@ pub struct State {
     pub life: Arc<Life>,
     pub point: usize,
     pub lost: Lost,
+    pub course: Course,
+    /// With `may-lose-tail`: the time after which the operations count as never made.
+    pub cut_ns: Option<u64>,
 }
 
 /// # Errors
@@ -86,37 +115,51 @@ impl Life {
         )
     }
 
-    /// `history` is what `transcript` has, at least until the node was ready. `unused`: writes that are not in it.
+    /// `history` is what `transcript` has, at least until the node was ready.
     pub fn new(
-        (origin, recording): (Origin, Recording),
-        (transcript, epoch): (Transcript, Instant),
-        (history, load): (&History, &Load),
-        unused: Vec<Invoke>,
+        (origin, lived): (Origin, Lived),
+        (mut transcript, epoch): (Transcript, Instant),
+        history: &History,
         file_system: FileSystem,
     ) -> Self {
         let process = history.lives.values().next().and_then(|lives| lives.last());
-        let main_ns = history.phase_began_ns(Phase::Main).unwrap_or(u64::MAX);
-        let own = history.ops.iter().filter(|op| op.is_load() && op.invoked_ns > main_ns).filter_map(|op| {
-            let (spec, key) = (load.spec(&op.f), op.key.clone().unwrap_or_default());
-            let adds = spec.changes(op.input()) && !matches!(spec.effect, Effect::Takes | Effect::Removes);
-            (adds && !matches!(origin, Origin::Recovery(_)))
-                .then(|| (op.invoked_ns, Invoke::new(spec, &key, op.input().clone())))
-        });
-        let mut writes: Vec<_> = own.chain(unused.into_iter().map(|write| (u64::MAX, write))).collect();
-        if writes.iter().any(|(_, write)| !write.op.may_fail) {
-            writes.retain(|(_, write)| !write.op.may_fail);
+        let mut recording = lived.recording;
+        if let Origin::Recovery(killed @ State { course: Course::Kill, .. }) = &origin {
+            recording = killed.crash().continued(recording);
+            // These reads have been judged. They may have shown a write that was never acknowledged, and is only in the cache.
+            let reads = killed.time()..history.phase_began_ns(Phase::Done).unwrap_or(u64::MAX);
+            if !history
+                .ops
+                .iter()
+                .any(|op| op.invoked_ns > reads.start && op.invoked_ns < reads.end && op.changes())
+            {
+                transcript = transcript.without_operations(reads);
+            }
         }
+        let last = recording.points.len().saturating_sub(1);
         Self {
             timeline: Timeline::new(&recording, file_system),
+            load_end: recording.points.iter().position(|point| point.moment == Moment::Stop).unwrap_or(last),
             origin,
             recording,
             transcript,
             epoch,
             started_ns: process.map_or(0, |process| process.started_ns),
             ready_ns: process.and_then(|process| process.ready_ns).unwrap_or(u64::MAX),
-            main_ns,
-            writes,
+            main_ns: history.phase_began_ns(Phase::Main).unwrap_or(u64::MAX),
+            plan: lived.plan,
+            boot_id: lived.boot_id,
+            output: None,
         }
+    }
+
+    /// The course of the crash that it follows, if it is a recovery.
+    pub fn course(&self) -> Option<Course> {
+        if let Origin::Recovery(state) = &self.origin { Some(state.course) } else { None }
+    }
+
+    pub fn load_end(&self) -> usize {
+        self.load_end
     }
 
     pub fn crash(&self, point: usize) -> Crash<'_> {
@@ -139,17 +182,14 @@ impl Life {
 
     pub fn stage(&self, point: usize) -> Stage {
         match self.origin {
+            Origin::Load if self.output.is_some() => Stage::Command,
+            Origin::Load if point > self.load_end => Stage::Shutdown,
             Origin::Load if !self.is_ready(point) => Stage::FirstStart,
             Origin::Load => Stage::Load,
             Origin::Error(_) => Stage::Error,
             Origin::Recovery(_) if point == self.last_point() => Stage::NewWrite,
             Origin::Recovery(_) => Stage::Recovery,
         }
-    }
-
-    /// The writes that the load has sent only after `time`. Their values are new to the node then.
-    pub fn writes_after(&self, time: u64) -> impl Iterator<Item = &Invoke> {
-        self.writes.iter().filter(move |(sent, _)| *sent > time).map(|(_, write)| write)
     }
 
     /// About the memory that it takes, in bytes.
@@ -159,6 +199,17 @@ impl Life {
 }
 
 impl State {
+    /// A power loss, of which the changes survive that `pattern` chooses.
+    pub fn new(life: &Arc<Life>, point: usize, pattern: Pattern) -> Self {
+        let lost = life.crash(point).lose(pattern);
+        Self { life: Arc::clone(life), point, lost, course: Course::Write, cut_ns: None }
+    }
+
+    /// A power loss at the same point that loses nothing.
+    pub fn whole(&self) -> Self {
+        Self::new(&self.life, self.point, Pattern::All)
+    }
+
     pub fn crash(&self) -> Crash<'_> {
         self.life.crash(self.point)
     }
@@ -172,7 +223,11 @@ impl State {
     }
 
     pub fn before(&self) -> Transcript {
-        self.life.transcript.until(self.time())
+        let all = self.life.transcript.until(self.time());
+        match self.cut_ns {
+            Some(cut_ns) => all.without_operations(cut_ns..u64::MAX),
+            None => all,
+        }
     }
 
     /// The crashes that lead to it, from the first to itself.

@@ -41,9 +41,13 @@ impl Home {
                 Effect::Change(Change::Write { .. }) => "overwrite",
                 _ => step.call,
             };
-            format!("{how} {}", self.kind_of_file(&step.path))
+            (how, step.path.as_os_str())
         };
-        let changes: BTreeSet<String> = unsynced.iter().rev().take(LAST_CHANGES).map(what).collect();
+        let distinct: BTreeSet<_> = unsynced.iter().rev().take(LAST_CHANGES).map(what).collect();
+        let changes: BTreeSet<String> = distinct
+            .into_iter()
+            .map(|(how, path)| format!("{how} {}", self.kind_of_file(path.as_ref())))
+            .collect();
         let (point, scale) = (crash.point(), unsynced.len().max(1).ilog(4));
         format!("{} {} {changes:?} {scale}", point.call, self.kind_of_file(&point.path))
     }

@@ -1,30 +1,24 @@
 //! What the threads of a search have in common, and how it is resumed.
 
-use std::collections::BTreeSet;
+use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
-use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 
 use parking_lot::{Mutex, MutexGuard};
-use tracer::record::Fails;
 
 use super::frontier::Frontier;
-use super::journal::Line;
-use super::life::{self, Life, Origin};
-use super::state::Tester;
+use super::journal::{Line, Outcome};
 use super::subject::Subject;
 use super::summary::Summary;
 use crate::run::interrupt::Interrupt;
-use crate::run::rig::{self, LoadRun};
 use crate::runner::progress::Board;
 use crate::search::journal::Journal;
-use crate::search::kind::ViolationKind;
 use checks::CheckMode;
-use loads::Invoke;
 
 /// Further failures are only counted.
-const MAX_PURSUED: usize = 12;
+const MAX_FINDINGS: usize = 12;
+const MAX_PURSUED: usize = 40;
 
 pub struct Options {
     /// The folder for the journal and the findings.
@@ -83,15 +77,17 @@ pub struct Progress {
     pub frontier: Frontier,
     pub journal: Journal<Line>,
     pub summary: Summary,
-    /// The keys of the failures that have been pursued.
-    pub pursued: BTreeSet<String>,
+    /// The keys of the failures that have been pursued, each with what its states count as.
+    pub pursued: BTreeMap<String, Outcome>,
     /// How many rigs are at work, and so may add states.
     pub busy: usize,
 }
 
 impl Progress {
-    pub fn has_pursued(&self, key: &str) -> bool {
-        self.pursued.len() >= MAX_PURSUED || self.pursued.contains(key)
+    /// The outcome of a failure that is not pursued, as it is known or there are enough.
+    pub fn outcome_of(&self, key: &str) -> Option<Outcome> {
+        let is_enough = self.summary.findings.len() >= MAX_FINDINGS || self.pursued.len() >= MAX_PURSUED;
+        self.pursued.get(key).copied().or(is_enough.then_some(Outcome::Failed))
     }
 }
 
@@ -134,7 +130,7 @@ pub fn resume(subject: &Subject, options: &Options, board: &Board) -> Result<Pro
         frontier: Frontier::new(options.part, earlier, urgent),
         journal,
         summary,
-        pursued: BTreeSet::new(),
+        pursued: BTreeMap::new(),
         busy: 0,
     })
 }
@@ -150,62 +146,5 @@ impl Search<'_> {
 
     pub fn is_over(&self) -> bool {
         self.is_stopped() || self.began.elapsed() >= self.options.time
-    }
-
-    /// Records a life from the first start on. `spare`: the writes for a node that fails before the load.
-    pub fn record(
-        &self,
-        tester: &mut Tester<'_>,
-        origin: Origin,
-        fails: Fails,
-        spare: Vec<Invoke>,
-    ) -> Result<Arc<Life>, String> {
-        let (time, skips_start) =
-            (self.subject.record_time(self.options.time), self.subject.skips_start.is_some());
-        let stop = &|| self.is_stopped();
-        let lived = tester.rig.run_load(LoadRun {
-            time,
-            fails,
-            skips_start,
-            originals: &tester.originals(),
-            stop,
-        })?;
-        tester.note_originals(&lived.recording.found);
-        let transcript = Life::transcript(&origin, &lived);
-        let text = transcript.0.text();
-        let record = life::read(&text)?;
-        if matches!(origin, Origin::Load) {
-            lived.unready.as_ref().map_or(Ok(()), |failure| Err(rig::told(failure)))?;
-            must_work(tester, &text)?;
-        }
-        let spare = if record.history.ops.is_empty() { spare } else { Vec::new() };
-        let file_system = tester.workload.cluster.file_system;
-        Ok(Arc::new(Life::new(
-            (origin, lived.recording),
-            transcript,
-            (&record.history, record.load),
-            spare,
-            file_system,
-        )))
-    }
-}
-
-/// A node that fails without any crash would fail in every state, and the crash would be blamed.
-fn must_work(tester: &Tester<'_>, history: &str) -> Result<(), String> {
-    let (record, results) = tester.rig.judge(history).map_err(|error| error.to_string())?;
-    let changes =
-        record.history.ops.iter().filter(|op| op.is_load() && record.load.spec(&op.f).changes(op.input()));
-    if let Some(kind) = ViolationKind::all(&results).first() {
-        let story = kind.violations(&results).next().map_or("", |violation| &violation.story);
-        return Err(format!("the node fails without any crash, as `harness run` shows ({kind}): {story}"));
-    }
-    match (changes.clone().any(|op| op.is_ok()), changes.filter_map(|op| op.error.as_deref()).next()) {
-        (true, _) => Ok(()),
-        (false, Some(error)) => {
-            Err(format!("the node acknowledged no write, so a crash can lose nothing: {error}"))
-        }
-        (false, None) => {
-            Err("the load has no writes, so a crash can lose nothing; see `load.mix`".to_owned())
-        }
     }
 }

@@ -8,14 +8,15 @@ use std::sync::Arc;
 
 use tracer::record::{Entry, Files};
 
-use super::calls;
+use super::commands::Commands;
 use super::life::{self, State};
 use super::places::Home;
 use super::script::{requests, script};
 use super::summary::Finding;
+use super::tester::Tester;
+use super::{calls, commands, program};
 use crate::output::file;
 use crate::run::provision;
-use crate::run::rig::Rig;
 use histories::history::{History, Op, Value};
 use loads::register::READ;
 
@@ -35,7 +36,7 @@ pub struct Case<'a> {
 
 impl Case<'_> {
     /// Makes a new folder in `out` with the files, the script that starts the program on them, and the reports.
-    pub fn save(self, rig: &Rig<'_>, out: &Path, name: &str) -> io::Result<PathBuf> {
+    pub fn save(self, tester: &Tester<'_>, out: &Path, name: &str) -> io::Result<PathBuf> {
         let name = name.replace(|letter: char| !letter.is_ascii_alphanumeric(), "-");
         let is_free = |name: &Path| {
             fs::create_dir(out.join(name))
@@ -43,15 +44,25 @@ impl Case<'_> {
                 .is_none_or(|error| error.kind() != io::ErrorKind::AlreadyExists)
         };
         let folder = out.join(file::first_name(Path::new(&name), is_free));
-        let (dir, template) = rig.directories();
-        let (home, files) = (Home(dir.to_owned()), self.state.crash().files(&self.state.lost));
-        write_files(&files, &home, template, &folder)?;
-        let is_library = rig.shared().targets.library(0).is_some();
-        if is_library {
+        let (rig, commands) = (&tester.rig, &tester.common.subject.commands);
+        let (home, files) = (tester.home(), self.state.crash().files(&self.state.lost));
+        write_files(&files, &home, rig.directories().1, &folder)?;
+        let plan = &rig.shared().plan;
+        let words =
+            plan.program.iter().map(|it| &it.process).chain([&plan.nodes[0].process]).flat_map(|it| &it.argv);
+        let named = words.map(PathBuf::from).filter(|path| !path.starts_with(tester.common.scratch));
+        let copies = program::carry(
+            commands.as_ref().map_or_else(|| named.collect(), |it| it.scripts.clone()),
+            &folder.join("program"),
+        )?;
+        fs::write(folder.join("repeat.sh"), script(tester, &files, &copies))?;
+        fs::write(folder.join("calls.txt"), calls::lines(self.state, &home, MAX_CALLS).join("\n") + "\n")?;
+        if commands.is_some() {
+            return fs::write(folder.join("output.txt"), commands::printed(self.state)).map(|()| folder);
+        }
+        if rig.shared().targets.library(0).is_some() {
             fs::write(folder.join("requests.jsonl"), requests(rig, &self.requests(&self.read()?)))?;
         }
-        fs::write(folder.join("repeat.sh"), script(rig, &files, is_library))?;
-        fs::write(folder.join("calls.txt"), calls::lines(self.state, &home, MAX_CALLS).join("\n") + "\n")?;
         fs::create_dir(folder.join("run"))?;
         rig.report(self.history, &folder.join("run"))?;
         Ok(folder)
@@ -84,7 +95,7 @@ impl Case<'_> {
     }
 
     /// Writes the README of a finding that has been saved.
-    pub fn describe(self, finding: &Finding, is_library: bool) -> io::Result<()> {
+    pub fn describe(self, finding: &Finding, tester: &Tester<'_>) -> io::Result<()> {
         let short = |value: &Value| {
             let text = value.to_json().to_string();
             if text.chars().count() > SHOWN.1 {
@@ -118,16 +129,35 @@ impl Case<'_> {
                 .map(|line| format!("    {}\n", line.replace('\n', " ").trim_end()))
                 .collect::<String>()
         };
-        let operations =
-            block(&Vec::from_iter(self.proof(&self.read()?).iter().take(SHOWN.0).map(operation)));
-        let shown = match (operations.is_empty(), is_library) {
-            (true, _) => String::new(),
-            (false, true) => format!(
-                "\nIt sends the lines of `requests.jsonl`, and prints the answers. These operations show the failure:\n\n{operations}"
-            ),
-            (false, false) => {
-                format!("\nThen send it the operations that come after the crash here:\n\n{operations}")
+        let shown = match &tester.common.subject.commands {
+            Some(Commands { setup, run, check, .. }) => {
+                let lines = setup
+                    .iter()
+                    .map(|it| format!("first    {it}"))
+                    .chain([format!("crashed  {run}"), format!("check    {check}")]);
+                format!(
+                    "\n`output.txt` has what the command had printed until the crash. The commands were:\n\n{}",
+                    block(&Vec::from_iter(lines))
+                )
             }
+            None => {
+                let operations =
+                    block(&Vec::from_iter(self.proof(&self.read()?).iter().take(SHOWN.0).map(operation)));
+                let how = match tester.rig.shared().targets.library(0) {
+                    Some(_) => {
+                        "It sends the lines of `requests.jsonl`, and prints the answers. These operations show the failure"
+                    }
+                    None => "Then send it the operations that come after the crash here",
+                };
+                let shown =
+                    if operations.is_empty() { operations } else { format!("\n{how}:\n\n{operations}") };
+                shown + "\n`run/` has the whole history, and its report.\n"
+            }
+        };
+        let program = if finding.folder.join("program").is_dir() {
+            " `program/` has the files that the commands name."
+        } else {
+            ""
         };
         let smallest = match (finding.file_system, finding.is_minimal) {
             (None, _) => "",
@@ -140,8 +170,7 @@ impl Case<'_> {
              The crash is simulated: `files/` was built from a record of the program's system calls, for a disk that writes \
              each sector of 512 bytes whole.\n\n\
              ## To repeat it\n\n    sh repeat.sh\n\n\
-             This starts the program on a copy of `files/`, and needs nothing of the harness.\n{shown}\n\
-             `run/` has the whole history, and its report.\n",
+             This starts the program on a copy of `files/`, and needs nothing of the harness.{program}\n{shown}",
             kind = finding.kind,
             story = block(std::slice::from_ref(&finding.story)),
             cause = finding.cause(),

@@ -1,33 +1,50 @@
 //! A shell script that starts the node on the files of a state, and the requests that it sends to a library.
 
+use std::collections::BTreeMap;
 use std::os::unix::ffi::OsStrExt as _;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use serde_json::json;
 use tracer::record::{Entry, Files};
 
+use super::commands::OUTPUT;
+use super::tester::Tester;
 use crate::run::plan::ProcessPlan;
 use crate::run::rig::Rig;
 use histories::history::Op;
 
-pub fn script(rig: &Rig<'_>, files: &Files, is_library: bool) -> String {
+/// `copies`: the files that `program/` has, with their names there.
+pub fn script(tester: &Tester<'_>, files: &Files, copies: &BTreeMap<PathBuf, String>) -> String {
+    let (rig, commands) = (&tester.rig, tester.common.subject.commands.as_ref());
     let plan = &rig.shared().plan;
     let ProcessPlan { argv, env, dir, cwd, .. } = &plan.nodes[0].process;
-    let (dir, host) = (dir.display().to_string(), plan.hosts.first().map(|(_, address)| address.to_string()));
-    // The copy is elsewhere, and the node's address was that of a private network.
+    let host = plan.hosts.first().map(|(_, address)| address.to_string());
+    // The copies are elsewhere, and the node's address was that of a private network.
+    let mut variables = vec![(dir.display().to_string(), "work".to_owned())];
+    let mut programs = Vec::new();
+    for (path, name) in copies.iter().map(|(path, name)| (path.display().to_string(), name)) {
+        if argv.iter().chain(commands.map(|it| &it.check)).any(|word| word.contains(&path)) {
+            let (file, [own, name]) =
+                (format!("file{}", variables.len()), [&path, name].map(|it| shell_words::quote(it)));
+            programs.push(format!("{file}={own}; [ -e \"${file}\" ] || {file}=\"$here/program/\"{name}"));
+            variables.push((path, file));
+        }
+    }
     let word = |text: &str| {
         let text = host.as_ref().map_or_else(|| text.to_owned(), |host| text.replace(host, "127.0.0.1"));
-        let quoted =
-            |part: &str| if part.is_empty() { String::new() } else { shell_words::quote(part).into_owned() };
-        Some(text.split(&dir).map(quoted).collect::<Vec<_>>().join("\"$work\""))
-            .filter(|it| !it.is_empty())
-            .unwrap_or("''".to_owned())
+        Some(with_variables(&text, &variables)).filter(|it| !it.is_empty()).unwrap_or("''".to_owned())
     };
-    let words = env
-        .iter()
-        .map(|(name, value)| word(&format!("{name}={value}")))
-        .chain(argv.iter().map(|it| word(it)));
-    let command = words.collect::<Vec<_>>().join(" ");
+    let command = match commands {
+        Some(commands) => format!("{OUTPUT}=\"$here/output.txt\" sh -c {}", word(&commands.check)),
+        None => {
+            let words = env
+                .iter()
+                .map(|(name, value)| word(&format!("{name}={value}")))
+                .chain(argv.iter().map(|it| word(it)));
+            let input = rig.shared().targets.library(0).map(|_| r#"< "$here/requests.jsonl""#.to_owned());
+            words.chain(input).collect::<Vec<_>>().join(" ")
+        }
+    };
     let has_others =
         files.0.iter().any(|(path, entry)| *entry != Entry::Absent && !path.starts_with(rig.directories().0));
     let quoted = |path: &Path| shell_words::quote(&path.display().to_string()).into_owned();
@@ -50,13 +67,27 @@ pub fn script(rig: &Rig<'_>, files: &Files, is_library: bool) -> String {
             ""
         },
         r#"here=$(cd "$(dirname "$0")" && pwd) || exit"#,
+        &programs.join("\n"),
         &place,
         r#"trap 'rm -rf "$top"' EXIT"#,
         r#"trap 'exit 130' INT TERM"#,
         &format!(r#"cp -a "$here/files/." "$work" && cd {} || exit"#, word(&cwd.display().to_string())),
-        &format!("env {command}{}", if is_library { r#" < "$here/requests.jsonl""# } else { "" }),
+        &format!("env {command}"),
     ];
     lines.iter().filter(|line| !line.is_empty()).map(|line| format!("{line}\n")).collect()
+}
+
+/// `text` as one word for the shell, with a variable in the place of each of these values.
+fn with_variables(text: &str, variables: &[(String, String)]) -> String {
+    match variables {
+        [] if text.is_empty() => String::new(),
+        [] => shell_words::quote(text).into_owned(),
+        [(value, name), rest @ ..] => text
+            .split(value)
+            .map(|part| with_variables(part, rest))
+            .collect::<Vec<_>>()
+            .join(&format!("\"${name}\"")),
+    }
 }
 
 /// Whether a file or a link has the path of `folder`.

@@ -1,30 +1,24 @@
 //! Tries one state: the real program recovers it, and the workload's checks judge what it then shows.
 
 use std::sync::Arc;
+use std::time::Instant;
 
-use parking_lot::RwLock;
-use tracer::record::{Files, Pattern};
+use tracer::record::Pattern;
 
-use super::life::{self, Life, Origin, Stage, State};
-use crate::run::rig::{Restart, Rig};
-use crate::search::kind::ViolationKind;
+use super::life::{self, Course, Life, Origin, Stage, State};
+use super::symptom::Symptom;
+use super::tester::{Stop, Tester};
+use super::transcript::Transcript;
+use crate::run::rig::{Lived, Restart, Sequel, Watch};
 use checks::evidence::Because;
 use checks::{CheckMode, Verdict as CheckVerdict};
-use histories::history::Phase;
 use histories::history::model::Agreement;
-use loads::Invoke;
-use reports::results::Results;
-use workload::Workload;
-
-/// How many writes are offered to a recovered node, until it takes one.
-const OFFERED: usize = 4;
-/// How many are kept for the recoveries after it.
-const KEPT: usize = 3 * OFFERED;
+use histories::history::{History, Phase};
 
 pub enum Verdict {
     /// With the required checks that could have found something.
     Passed(Vec<String>),
-    Failed(ViolationKind, Box<Results>),
+    Failed(Box<Symptom>),
     /// Why.
     Undecided(String),
 }
@@ -43,75 +37,103 @@ pub struct Recovered {
     pub has_waited: bool,
 }
 
-/// A rig, and what all rigs know.
-pub struct Tester<'a> {
-    pub rig: Rig<'a>,
-    pub workload: &'a Workload,
-    /// What was at the paths that any life has touched.
-    pub originals: &'a RwLock<Files>,
+/// How a state is tried.
+#[derive(Clone, Copy)]
+pub struct Manner<'a> {
+    /// If not, a failure may only show that the node is slow.
+    pub is_patient: bool,
+    /// Whether its files are the real ones that the rig's last life has left.
+    pub is_in_place: bool,
+    pub stop: Stop<'a>,
+}
+
+/// A recovery, as the end of the history before one state.
+pub struct Judged {
+    pub state: State,
+    pub transcript: (Transcript, Instant),
+    pub history: History,
+    /// It has no life yet.
+    pub recovered: Recovered,
 }
 
 impl Tester<'_> {
-    pub fn originals(&self) -> Files {
-        self.originals.read().clone()
-    }
-
-    pub fn note_originals(&self, found: &Files) {
-        self.originals.write().fill_in(found);
-    }
-
-    /// Unless it `is_patient`, a failure may only show that the node is slow.
-    ///
     /// # Errors
     /// The harness cannot go on.
-    pub fn recover(
-        &mut self,
-        state: &State,
-        is_patient: bool,
-        stop: &dyn Fn() -> bool,
-    ) -> Result<Recovered, String> {
+    pub fn recover(&mut self, state: &State, manner: Manner<'_>) -> Result<Recovered, String> {
+        let subject = self.common.subject;
+        if let Some(commands) = &subject.commands {
+            return self.check(commands, state, manner);
+        }
+        let state = State { cut_ns: None, ..state.clone() };
+        let lived = self.restart(&state, Watch::default(), manner)?;
+        let mut judged = self.judge(state, &lived)?;
+        if subject.workload.cluster.may_lose_tail {
+            judged = self.find_prefix(judged, &lived, manner.stop)?;
+        }
+        let Judged { state, transcript, history, mut recovered } = judged;
+        recovered.life = matches!(recovered.verdict, Verdict::Passed(_)).then(|| {
+            Arc::new(Life::new(
+                (Origin::Recovery(state), lived),
+                transcript,
+                &history,
+                subject.workload.cluster.file_system,
+            ))
+        });
+        Ok(recovered)
+    }
+
+    /// Starts the node on the files of `state`, and asks it what follows that crash.
+    pub fn restart(&mut self, state: &State, watch: Watch, manner: Manner<'_>) -> Result<Lived, String> {
+        let (Manner { is_patient, is_in_place, stop }, life) = (manner, &state.life);
         let (crash, text) = (state.crash(), state.before().text());
         let before = life::read(&text)?;
-        let only_starts = state.is_before_load() && !self.rig.load_needs_nothing();
-        let mut writes: Vec<Invoke> = state.life.writes_after(state.time()).take(KEPT).cloned().collect();
-        if only_starts || state.stage() == Stage::NewWrite {
-            writes.clear();
-        }
-        let lived = self.rig.recover(Restart {
-            files: crash.files(&state.lost),
-            originals: &self.originals(),
-            before: (&text, &before.history),
-            epoch: state.life.epoch,
-            loss: crash.evidence(&state.lost),
-            only_starts,
-            writes: &writes[..writes.len().min(OFFERED)],
-            is_patient,
-            stop,
-        })?;
-        self.note_originals(&lived.recording.found);
-        let (origin, (tried, has_written)) = (Origin::Recovery(state.clone()), lived.written);
-        let (transcript, epoch) = Life::transcript(&origin, &lived);
+        let sequel = match state.course {
+            _ if state.is_before_load() && !self.rig.load_needs_nothing() => Sequel::Nothing,
+            _ if state.stage() == Stage::NewWrite && !is_in_place => Sequel::Reads,
+            Course::Write | Course::Kill => Sequel::Write,
+            Course::Load => Sequel::Load(self.common.time),
+        };
+        self.on((crash.files(&state.lost), is_in_place), watch, |rig, start| {
+            rig.recover(Restart {
+                start,
+                before: (&text, &before.history),
+                epoch: life.epoch,
+                loss: (state.course != Course::Kill).then(|| crash.evidence(&state.lost)),
+                boot_id: life.boot_id.clone(),
+                plan: &life.plan,
+                sequel,
+                is_patient,
+                stop,
+            })
+        })
+    }
+
+    /// `lived` is the recovery of `state`.
+    pub fn judge(&self, state: State, lived: &Lived) -> Result<Judged, String> {
+        let (transcript, has_written) =
+            (Life::transcript(&Origin::Recovery(state.clone()), lived), lived.has_written);
         // A write that was taken is judged after the next crash: it came too late for the final reads.
-        let history = if has_written { transcript.until_done().text() } else { transcript.text() };
-        let (record, results) = self.rig.judge(&history).map_err(|error| error.to_string())?;
-        let healed_ns = record.history.phase_began_ns(Phase::Heal).unwrap_or(0);
-        let mut asked = record.history.ops.iter().filter(|op| op.invoked_ns >= healed_ns).peekable();
+        let text = if has_written { transcript.0.until_done().text() } else { transcript.0.text() };
+        let (record, results) = self.rig.judge(&text).map_err(|error| error.to_string())?;
+        let history = record.history;
+        let healed_ns = history.phase_began_ns(Phase::Heal).unwrap_or(0);
+        let mut asked = history.ops.iter().filter(|op| op.invoked_ns >= healed_ns).peekable();
         let first_error = asked.peek().map(|op| op.error.clone().unwrap_or_default());
         // The other entries are about the load, of which a state has only a part.
         let of_recovery =
             results.evidence.iter().filter(|it| matches!(it.because, Because::Heal | Because::Loss));
         let unseen = of_recovery.clone().find_map(|entry| entry.open.clone());
         let has_looked = of_recovery.count() > 0 && unseen.is_none();
-        let verdict = match (ViolationKind::all(&results).into_iter().next(), &lived.unready, first_error) {
-            (Some(kind), ..) => Verdict::Failed(kind, Box::new(results)),
+        let verdict = match (Symptom::of(&results, &history), &lived.unready, first_error) {
+            (Some(symptom), ..) => Verdict::Failed(Box::new(symptom)),
             _ if !results.failures.is_empty() => return Err(results.failures[0].what.clone()),
             (_, Some(failure), _) => {
                 Verdict::Undecided(format!("the node did not become ready: {}", failure.what))
             }
-            _ if record.history.phase_began_ns(Phase::Done).is_none() => {
+            _ if history.phase_began_ns(Phase::Done).is_none() => {
                 Verdict::Undecided("the node ended while it was read".to_owned())
             }
-            _ if record.history.settled.is_some_and(|settled| settled.how == Agreement::Moving) => {
+            _ if history.settled.is_some_and(|settled| settled.how == Agreement::Moving) => {
                 Verdict::Undecided("what the node shows was still changing".to_owned())
             }
             (.., Some(error)) if !asked.any(|op| op.is_ok()) => {
@@ -126,27 +148,17 @@ impl Tester<'_> {
                 Verdict::Passed(decided.map(|check| check.name.clone()).collect())
             }
         };
-        let has_waited = record.history.ops.iter().any(|op| op.invoked_ns >= healed_ns && !op.is_ok())
-            || record.history.settled.is_some_and(|settled| settled.how != Agreement::Agreed);
-        let life = matches!(verdict, Verdict::Passed(_)).then(|| {
-            let (read, file_system) = ((&record.history, record.load), self.workload.cluster.file_system);
-            Arc::new(Life::new(
-                (origin, lived.recording),
-                (transcript, epoch),
-                read,
-                writes.split_off(tried),
-                file_system,
-            ))
-        });
-        Ok(Recovered { verdict, history, life, has_written, has_looked, has_waited })
+        let has_waited = history.ops.iter().any(|op| op.invoked_ns >= healed_ns && !op.is_ok())
+            || history.settled.is_some_and(|settled| settled.how != Agreement::Agreed);
+        let recovered = Recovered { verdict, history: text, life: None, has_written, has_looked, has_waited };
+        Ok(Judged { state, transcript, history, recovered })
     }
 }
 
 impl Recovered {
-    /// The state that shows whether the new write is kept: the power fails just after it was acknowledged.
+    /// The state that shows whether the new writes are kept: the power fails just after they were acknowledged.
     pub fn after_new_write(&self) -> Option<State> {
         let life = self.life.as_ref().filter(|_| self.has_written)?;
-        let point = life.last_point();
-        Some(State { life: Arc::clone(life), point, lost: life.crash(point).lose(Pattern::Nothing) })
+        Some(State::new(life, life.last_point(), Pattern::Nothing))
     }
 }

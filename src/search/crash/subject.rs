@@ -3,10 +3,11 @@
 use std::path::Path;
 use std::time::Duration;
 
+use super::commands::{self, Commands};
 use super::places::id;
-use crate::run::rig::SPARE_TIME;
 use crate::search::source::portable;
 use checks::CheckMode;
+use clients::load::Plan;
 use histories::history::Durability;
 use loads::Replica;
 use workload::Workload;
@@ -19,10 +20,16 @@ const OF_DURABILITY: [&str; 2] = ["durability", "replication"];
 /// The record takes at most this part of the time of a search, but no less than [`SHORTEST_RECORD`].
 const RECORD_SHARE: u32 = 4;
 const SHORTEST_RECORD: Duration = Duration::from_secs(5);
+/// A slow machine needs a longer load for its first few operations.
+const SPARE_TIME: Duration = Duration::from_secs(5);
+/// Changes when the ids of a journal come to mean other states.
+const MODEL: u32 = 2;
 
 pub struct Subject {
-    /// Without faults, and with a load that goes on after its record.
+    /// Without faults.
     pub(super) workload: Workload,
+    /// They take the place of its node, load and checks.
+    pub(super) commands: Option<Commands>,
     /// How long the user's load is.
     pub(super) duration: Duration,
     /// Why no crash is tried before the load, if none is.
@@ -75,13 +82,33 @@ impl Subject {
         let skips_start = match (given.setup.is_empty(), says_synced(given)) {
             (false, _) => Some("crashes before the load, as the steps of [[setup]] are not recorded"),
             (_, true) => Some("crashes before the load, as the workload says sync-setup = true"),
+            _ if given.cluster.may_lose_tail && !Plan::new(&given.load, 0, 1).setup().is_empty() => {
+                Some("crashes before the load, as its set-up is no tail that may be lost")
+            }
             _ => None,
         };
-        Self { workload, duration: given.load.duration, skips_start, hash: hash(&plain.to_string()) }
+        Self {
+            workload,
+            commands: None,
+            duration: given.load.duration,
+            skips_start,
+            hash: hash(&plain.to_string()),
+        }
     }
 
-    /// How long the load is recorded in a search that has so much `time`.
+    /// `given` is [`Commands::WORKLOAD`], with the user's changes.
+    pub fn of_commands(given: &Workload, commands: Commands) -> Self {
+        let mut subject = Self::of(given);
+        subject.workload.checks.clear();
+        let hash = hash(&format!("{} {commands:?}", subject.hash));
+        Self { commands: Some(commands), skips_start: None, hash, ..subject }
+    }
+
+    /// How long the load is recorded in a search that has so much `time`, or how long a command may take.
     pub(super) fn record_time(&self, time: Duration) -> Duration {
+        if self.commands.is_some() {
+            return time.max(SHORTEST_RECORD);
+        }
         self.duration.min((time / RECORD_SHARE).max(SHORTEST_RECORD))
     }
 
@@ -89,6 +116,7 @@ impl Subject {
     pub(super) fn placed(&self, scratch: &Path, seed: u64) -> Workload {
         let mut workload = Workload { seed, ..self.workload.clone() };
         workload.cluster.dir = Some(scratch.join("nodes"));
+        workload.cluster.shared.extend(self.commands.as_ref().map(|_| commands::outputs(scratch)));
         workload
     }
 }
@@ -103,5 +131,8 @@ fn says_synced(workload: &Workload) -> bool {
 fn hash(text: &str) -> u64 {
     let paths = text.split([' ', '"', '\'', '=']).filter(|word| word.starts_with('/'));
     let files = paths.filter_map(|path| std::fs::metadata(path).ok()).filter(|about| about.is_file());
-    id(&format!("{text} {:?}", files.map(|about| (about.len(), about.modified().ok())).collect::<Vec<_>>()))
+    id(&format!(
+        "{MODEL} {text} {:?}",
+        files.map(|about| (about.len(), about.modified().ok())).collect::<Vec<_>>()
+    ))
 }

@@ -18,6 +18,12 @@ pub struct Finding {
     #[serde(flatten)]
     pub kind: ViolationKind,
     pub story: String,
+    /// What the program has said of it, with `*` for numbers, paths and the like.
+    #[serde(default)]
+    pub error: String,
+    /// Whether the first of its crashes is a kill.
+    #[serde(default)]
+    pub begins_with_kill: bool,
     /// Other violations of the same state.
     pub also: Vec<ViolationKind>,
     /// That of the last crash that loses anything, or else of the last; [`Stage::Error`] after a call that fails.
@@ -48,21 +54,29 @@ impl Finding {
         // A recovery may be a first start again, and goes on to take a write.
         let is_later = |finding: &Finding| matches!(finding.stage, Stage::Recovery | Stage::NewWrite);
         (self.kind == other.kind || self.also.contains(&other.kind) || other.also.contains(&self.kind))
+            // One that was stored without an error may be any.
+            && (self.error == other.error || self.error.is_empty() || other.error.is_empty())
             && self.files == other.files
             && (self.stage == other.stage || is_later(self) || is_later(other))
     }
 
     pub fn cause(&self) -> String {
         let Some(file_system) = self.file_system else {
-            return format!("a crash {}, in which no write to a file is lost", self.when);
+            let crash = if self.begins_with_kill { "kill" } else { "crash" };
+            return format!("a {crash} {}, in which no write to a file is lost", self.when);
         };
         let disk = match self.tear {
             Tear::None => "",
+            Tear::Flush if file_system != FileSystem::Ext4 => "",
+            Tear::Flush => {
+                ", but only in the milliseconds until the data has arrived that ext4 writes at a rename over a file"
+            }
             Tear::Page => ", on a disk that can tear a page of 4 KiB",
             Tear::Append => ", but it needs an append that is cut within a page, which ext4 itself prevents",
         };
         let only = if file_system == FileSystem::default() { "" } else { " only" };
-        format!("a power loss {}; possible{only} in the model {}{disk}", self.when, file_system.name())
+        let crash = if self.begins_with_kill { "kill" } else { "power loss" };
+        format!("a {crash} {}; possible{only} in the model {}{disk}", self.when, file_system.name())
     }
 }
 
@@ -198,9 +212,7 @@ impl Summary {
             [(Moment::Sync, "syncs"), (Moment::Rename, "renames"), (Moment::Truncation, "truncations")];
         let mut shown: Vec<String> =
             moments.iter().filter_map(|(moment, what)| Some(of(points.get(moment)?, what))).collect();
-        shown.extend(
-            points.get(&Moment::End).filter(|end| end.tried > 0).map(|_| "the end of the load".to_owned()),
-        );
+        shown.extend(points.get(&Moment::End).filter(|end| end.tried > 0).map(|_| "the end".to_owned()));
         let mut lines = Vec::new();
         lines.extend(
             (kinds.all > 0).then(|| format!("points     {}; {}", shown.join(", "), of(kinds, "kinds"))),
@@ -208,6 +220,10 @@ impl Summary {
         let stages = [
             (Stage::FirstStart, "in the first start"),
             (Stage::Load, "under the load"),
+            (Stage::Shutdown, "during and after a clean shutdown"),
+            (Stage::Command, "during and after the command"),
+            (Stage::Kill, "of a kill, before a power loss"),
+            (Stage::SecondLoad, "with a whole load after the recovery"),
             (Stage::Recovery, "of a second crash, during recovery"),
             (Stage::NewWrite, "after a new write"),
             (Stage::Error, "with a call that fails"),
@@ -236,7 +252,9 @@ impl Summary {
         );
         let checks: Vec<String> =
             self.checks.iter().map(|(check, states)| format!("{check} in {states}")).collect();
-        lines.extend((self.passed > 0).then(|| format!("decided    {}", checks.join(", "))));
+        lines.extend(
+            (self.passed > 0 && !checks.is_empty()).then(|| format!("decided    {}", checks.join(", "))),
+        );
         lines.push(format!("time       {} recoveries in {} s", self.recoveries, self.took_ms / 1000));
         lines
     }

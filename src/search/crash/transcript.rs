@@ -1,6 +1,7 @@
 //! A history that is put together from several lives of a node, each of which was recorded with a clock of its own.
 
 use std::fmt::Write as _;
+use std::ops::Range;
 use std::sync::Arc;
 
 use serde_json::Value as Json;
@@ -58,6 +59,13 @@ impl Transcript {
     pub fn until(&self, time: u64) -> Self {
         let lines = self.0.iter().take_while(|line| line.time <= time);
         Self(lines.filter(|line| !matches!(line.role, Role::Ending | Role::Done)).cloned().collect())
+    }
+
+    /// Without the events of clients that lie between these times.
+    pub fn without_operations(mut self, between: Range<u64>) -> Self {
+        let is_within = |line: &Line| between.start < line.time && line.time < between.end;
+        self.0.retain(|line| !(matches!(line.role, Role::Operation(_)) && is_within(line)));
+        self
     }
 
     /// Without the operations after the end of the run. An assertion may be read that late.

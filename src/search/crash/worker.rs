@@ -1,25 +1,28 @@
 //! A thread with its rig: takes the next state, tries it, and pursues it if it fails.
 
 use std::collections::BTreeSet;
-use std::path::Path;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use tracer::record::Pattern;
 
-use super::calls;
-use super::finding::{Failed, key};
+use super::finding::{Failed, Pursuit, key};
 use super::frontier::{Candidate, Task, spots};
 use super::journal::{Line, Outcome, Tried};
-use super::life::{self, Injection, Life, Origin, Stage, State};
+use super::life::{self, Course, Injection, Life, Origin, Stage, State};
 use super::places::{Home, id};
 use super::progress::Search;
 use super::repeat::Case;
-use super::state::{Recovered, Tester, Verdict};
+use super::state::{Manner, Recovered, Verdict};
 use super::summary::Finding;
+use super::tester::Tester;
+use super::{calls, commands};
+use crate::run::rig::Watch;
 use reports::style::clean;
 
+/// Whole loads after a recovery take at most this part of the time, while there are other states.
+const LOAD_SHARE: u32 = 6;
 /// How often a worker without a state looks whether the others have added one.
 const POLL: Duration = Duration::from_millis(20);
 
@@ -27,8 +30,8 @@ const POLL: Duration = Duration::from_millis(20);
 pub struct Worker<'a> {
     pub search: &'a Search<'a>,
     pub tester: Tester<'a>,
-    /// The recorded run.
-    pub run: &'a Arc<Life>,
+    /// How many there are.
+    pub count: u32,
     pub home: &'a Home,
 }
 
@@ -48,7 +51,9 @@ impl Worker<'_> {
     pub fn step(&mut self) -> bool {
         let search = self.search;
         let mut progress = search.progress();
-        let Some(task) = progress.frontier.next() else { return false };
+        let has_time =
+            |loads| self.tester.common.time * loads * LOAD_SHARE <= search.began.elapsed() * self.count;
+        let Some(task) = progress.frontier.next(has_time) else { return false };
         progress.busy += 1;
         drop(progress);
         let done = match task {
@@ -71,27 +76,35 @@ impl Worker<'_> {
         Ok(())
     }
 
-    fn try_candidate(
-        &mut self,
-        Candidate { id, after, life, point, pattern }: Candidate,
-    ) -> Result<(), String> {
-        let (stage, lost) = (life.stage(point), life.crash(point).lose(pattern));
-        let mut state = State { life, point, lost };
-        let files = state.crash().files(&state.lost).fingerprint();
+    fn try_candidate(&mut self, candidate: Candidate) -> Result<(), String> {
+        let mut tried = Tried::new(candidate.id, candidate.stage(), candidate.after);
+        let Candidate { id, after, life, point, pattern, course } = candidate;
+        let mut state = State { course, ..State::new(&life, point, pattern) };
+        let files_of = |state: &State| state.crash().files(&state.lost).fingerprint();
+        let (stage, mut files) = (state.stage(), files_of(&state));
         // The same files are a harder test at a later point, where more has been acknowledged.
-        while let Some(later) = least_at(&state.life, state.point + 1)
+        while course == Course::Write
+            && let Some(later) = least_at(&life, state.point + 1)
             && later.stage() == stage
-            && later.crash().files(&later.lost).fingerprint() == files
+            && files_of(&later) == files
         {
             state = later;
         }
-        let acknowledged = life::read(&state.before().text())?
-            .history
-            .ops
-            .iter()
-            .filter(|op| op.is_ok() && op.changes())
-            .count();
-        let mut tried = Tried::new(id, stage, after);
+        if course != Course::Write {
+            files = self::id(&format!(
+                "{course:?} {files} {}",
+                files_of(&State::new(&life, point, Pattern::Nothing))
+            ));
+        }
+        let acknowledged = match life.output {
+            Some(_) => commands::printed(&state).len(),
+            None => life::read(&state.before().text())?
+                .history
+                .ops
+                .iter()
+                .filter(|op| op.is_ok() && op.changes())
+                .count(),
+        };
         if self.search.progress().frontier.is_new(files, acknowledged) {
             let ids = Vec::from_iter(after.into_iter().chain([id]));
             let Some(recovery) = self.try_state(&state, &mut tried, &ids)? else { return Ok(()) };
@@ -105,14 +118,10 @@ impl Worker<'_> {
 
     /// Runs the load until the call has failed, and cuts the power soon after.
     fn try_error(&mut self, id: u64, injection: Injection) -> Result<(), String> {
-        let (wanted, home, mut earlier) = (injection.clone(), self.home.clone(), 0);
-        let fails = move |failure, path: &Path| {
-            let matches = failure == wanted.failure && home.kind_of_file(path) == wanted.file;
-            earlier += u64::from(matches);
-            matches && earlier == wanted.number + 1
-        };
-        let spare = self.run.writes_after(0).cloned().collect();
-        let life = self.search.record(&mut self.tester, Origin::Error(injection), Box::new(fails), spare)?;
+        let search = self.search;
+        let life = Arc::new(
+            self.tester.record(Origin::Error(injection), Watch::default(), &|| search.is_stopped())?.0,
+        );
         let mut tried = Tried::new(id, Stage::Error, None);
         let (steps, points) = (&life.recording.steps, &life.recording.points);
         let Some(failed) = steps.iter().position(|step| step.effect.is_failure()) else {
@@ -125,7 +134,7 @@ impl Worker<'_> {
             .into_iter()
             .filter_map(|point| least_at(&life, point))
             .collect();
-        let all = State { life: Arc::clone(&life), point: life.last_point(), lost: Default::default() };
+        let all = State::new(&life, life.last_point(), Pattern::All);
         states.extend(states.last().is_some_and(|last| !last.lost.is_empty()).then_some(all));
         for state in states {
             if self.try_state(&state, &mut tried, &[id])?.is_none() {
@@ -165,18 +174,29 @@ impl Worker<'_> {
     fn judge(&mut self, state: &State, tried: &mut Tried, ids: &[u64]) -> Result<Option<Recovered>, String> {
         let search = self.search;
         let stop = &|| search.is_stopped();
-        let is_patient = search.needs_patience.load(Ordering::Relaxed);
-        let mut recovered = self.tester.recover(state, is_patient, stop)?;
-        let is_known = matches!(&recovered.verdict, Verdict::Failed(kind, _) if search.progress().has_pursued(&key(state, kind, self.home)));
+        let manner =
+            Manner { is_patient: search.needs_patience.load(Ordering::Relaxed), is_in_place: false, stop };
+        let mut recovered = self.tester.recover(state, manner)?;
         // The node may be slow, or the machine may have been busy.
         let is_doubtful = match &recovered.verdict {
             Verdict::Passed(_) => false,
-            Verdict::Failed(..) => !is_known && !is_patient && recovered.has_waited,
+            Verdict::Failed(symptom) => {
+                !manner.is_patient
+                    && recovered.has_waited
+                    && search.progress().outcome_of(&key(state, symptom, self.home)).is_none()
+            }
             Verdict::Undecided(_) => true,
         };
+        // What fails after a kill fails after a power loss that takes nothing, for which the checks have the better words.
+        if state.course == Course::Kill && recovered.life.is_none() && !stop() {
+            let whole = self.judge(&state.whole(), tried, ids)?;
+            if tried.outcome != Outcome::Passed {
+                return Ok(whole);
+            }
+        }
         if is_doubtful && !stop() {
             let has_failed = matches!(recovered.verdict, Verdict::Failed(..));
-            recovered = self.tester.recover(state, true, stop)?;
+            recovered = self.tester.recover(state, Manner { is_patient: true, ..manner })?;
             search.needs_patience.fetch_or(has_failed && recovered.life.is_some(), Ordering::Relaxed);
         }
         if stop() {
@@ -189,9 +209,8 @@ impl Worker<'_> {
                 Outcome::Passed
             }
             Verdict::Undecided(why) => self.doubt(state, &recovered.history, &why)?,
-            Verdict::Failed(..) if is_known => Outcome::Failed,
-            Verdict::Failed(kind, results) => self.pursue(
-                Failed { state: state.clone(), kind, results, history: recovered.history.clone() },
+            Verdict::Failed(symptom) => self.pursue(
+                Failed { state: state.clone(), symptom: *symptom, history: recovered.history.clone() },
                 ids,
             )?,
         };
@@ -202,11 +221,8 @@ impl Worker<'_> {
     fn doubt(&self, state: &State, history: &str, why: &str) -> Result<Outcome, String> {
         let mut progress = self.search.progress();
         if progress.summary.doubt.is_none() {
-            let saved = Case { state, history, proof: &[] }.save(
-                &self.tester.rig,
-                &self.search.options.out,
-                "undecided",
-            );
+            let saved =
+                Case { state, history, proof: &[] }.save(&self.tester, &self.search.options.out, "undecided");
             let why = format!("after a crash {}, {why}", calls::when(state));
             progress.summary.doubt = Some((why, saved.map_err(|error| error.to_string())?));
         }
@@ -214,28 +230,33 @@ impl Worker<'_> {
     }
 
     fn pursue(&mut self, mut failed: Failed, ids: &[u64]) -> Result<Outcome, String> {
-        let (search, key) = (self.search, key(&failed.state, &failed.kind, self.home));
+        let (search, key) = (self.search, key(&failed.state, &failed.symptom, self.home));
         let mut progress = search.progress();
-        if progress.has_pursued(&key) {
-            return Ok(Outcome::Failed);
+        if let Some(outcome) = progress.outcome_of(&key) {
+            return Ok(outcome);
         }
-        progress.pursued.insert(key.clone());
+        progress.pursued.insert(key.clone(), Outcome::Failed);
         drop(progress);
-        let after_ms = search.began.elapsed().as_millis() as u64;
-        let Some(mut finding) = self.tester.pursue(
-            &mut failed,
-            self.home,
-            search.needs_patience.load(Ordering::Relaxed),
-            &|| search.is_stopped(),
-        )?
-        else {
-            search.progress().pursued.remove(&key);
-            let why = format!("{} occurred once, but not in two more recoveries", failed.kind);
-            return if search.is_stopped() {
-                Ok(Outcome::Failed)
-            } else {
-                self.doubt(&failed.state, &failed.history, &why)
-            };
+        let (after_ms, is_patient) =
+            (search.began.elapsed().as_millis() as u64, search.needs_patience.load(Ordering::Relaxed));
+        let manner = Manner { is_patient, is_in_place: false, stop: &|| search.is_stopped() };
+        let mut finding = match self.tester.pursue(&mut failed, manner)? {
+            Pursuit::Found(finding) => *finding,
+            _ if search.is_stopped() => return Ok(Outcome::Failed),
+            Pursuit::Gone => {
+                search.progress().pursued.remove(&key);
+                let why = format!("{} occurred once, but not in two more recoveries", failed.symptom.kind);
+                return self.doubt(&failed.state, &failed.history, &why);
+            }
+            Pursuit::OnlyOnCopies => {
+                search.progress().pursued.insert(key, Outcome::Undecided);
+                let why = format!(
+                    "{} occurs on a copy of the files even if nothing is lost, but not after a real kill; the program may depend on \
+                     inode numbers, which a copy does not keep",
+                    failed.symptom.kind
+                );
+                return self.doubt(&failed.state, &failed.history, &why);
+            }
         };
         let mut progress = search.progress();
         if progress.summary.findings.iter().any(|known| search.options.fail_fast || known.is_like(&finding)) {
@@ -249,7 +270,7 @@ impl Worker<'_> {
                 .save(&failed, &mut finding)
                 .map_err(|error| format!("a finding cannot be saved: {error}"))?,
         }
-        search.board.say(&clean(&format!("found {}", finding.kind)));
+        search.board.say(&clean(format!("found {}  {}", finding.kind, finding.error).trim_end()));
         progress
             .journal
             .append(&Line::Found(Box::new(finding.clone())))
@@ -260,18 +281,15 @@ impl Worker<'_> {
     }
 
     fn save(&self, failed: &Failed, finding: &mut Finding) -> std::io::Result<()> {
-        let (rig, name) = (&self.tester.rig, format!("{}-{}", failed.kind.check, failed.kind.kind));
-        let case = Case { state: failed.shown(), history: &failed.history, proof: failed.proof() };
-        finding.folder = case.save(rig, &self.search.options.out, &name)?;
-        case.describe(finding, rig.shared().targets.library(0).is_some())
+        let (kind, proof) = (&failed.symptom.kind, &failed.symptom.proof);
+        let case = Case { state: failed.shown(), history: &failed.history, proof };
+        finding.folder =
+            case.save(&self.tester, &self.search.options.out, &format!("{}-{}", kind.check, kind.kind))?;
+        case.describe(finding, &self.tester)
     }
 }
 
 /// The state in which nothing survives that was not synced, if there is such a point.
 fn least_at(life: &Arc<Life>, point: usize) -> Option<State> {
-    (point <= life.last_point()).then(|| State {
-        life: Arc::clone(life),
-        point,
-        lost: life.crash(point).lose(Pattern::Nothing),
-    })
+    (point <= life.last_point()).then(|| State::new(life, point, Pattern::Nothing))
 }

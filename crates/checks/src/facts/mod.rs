@@ -45,6 +45,7 @@ mod build;
 pub mod caught_up;
 pub mod choices;
 pub mod deletes;
+mod difference;
 pub mod ends;
 mod events;
 pub mod failover;

@@ -5,7 +5,7 @@
 
 use crate::causes::Cause;
 use crate::causes::sent::never_came_between;
-use crate::facts::{Facts, KeyId, NodeId, Observation, ObservationId, Witness, Write, WriteId};
+use crate::facts::{Facts, KeyId, NodeId, Observation, ObservationId, Witness, Write, WriteId, difference};
 use crate::findings::text::{at, written};
 use histories::history::hash::{FastMap, FastSet};
 use histories::history::sent::MIN_RECOGNISED;
@@ -167,7 +167,12 @@ impl Phantom {
         let key = facts.key_name(observation.key);
         let value = observation.value;
         match self {
-            Phantom::NeverWritten => format!("{shown}, but no client ever wrote {value} to any key."),
+            Phantom::NeverWritten => {
+                format!(
+                    "{shown}, but no client ever wrote {value} to any key.{}",
+                    difference::describe(facts, observation)
+                )
+            }
             Phantom::Default => {
                 format!(
                     "{shown}, but no client ever wrote {value}: {key} should be missing, or hold a written value."

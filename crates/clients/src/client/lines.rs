@@ -134,13 +134,16 @@ impl LineCleaner {
         text
     }
 
-    /// Splits `text` after a message of the load (`m17`, `m17.xxx`) at its beginning; `None` if nothing follows it.
+    /// Splits `text` after a message of the load (`m17`, also with its padding) at its beginning; `None` if nothing follows it.
     /// Programs often print a text and its line end separately, so the output of another thread may come in between.
     /// Letters and digits after the message are part of it, unless they are a prompt.
     pub fn split<'t>(&self, text: &'t str) -> Option<(&'t str, &'t str)> {
         let number = text.strip_prefix('m')?;
         let after = number.trim_start_matches(|digit: char| digit.is_ascii_digit());
-        let after = after.strip_prefix('.').map_or(after, |padding| padding.trim_start_matches('x'));
+        let after = after.strip_prefix('.').map_or(after, |rest| {
+            let padding = loads::padding(&text[..text.len() - rest.len()]);
+            &rest[rest.chars().zip(padding).take_while(|(letter, expected)| letter == expected).count()..]
+        });
         let message = &text[..text.len() - after.len()];
         let apart = !after.chars().next()?.is_alphanumeric() || self.read(after) != after;
         (apart && message.len() > 1).then_some((message, after))

@@ -65,6 +65,9 @@ pub struct Plan {
     used_own_keys: Arc<[AtomicBool]>,
     /// How many turns all clients have taken, where [`Plan::common_time`] counts them.
     turns: Arc<AtomicU64>,
+    /// How many operations of each client count as used by earlier plans, and how many with those of this one.
+    skipped: u64,
+    used: Arc<AtomicU64>,
     common: Arc<Common>,
     /// What all keys begin with.
     prefix: Arc<str>,
@@ -104,6 +107,8 @@ impl Plan {
             is_long,
             used_own_keys: (0..own_keys).take_while(|_| spec.once > 0.0).map(|_| false.into()).collect(),
             turns: Arc::default(),
+            skipped: 0,
+            used: Arc::default(),
             common: Arc::new(Common::new(spec.keys)),
             prefix: Arc::default(),
         };
@@ -153,6 +158,13 @@ impl Plan {
     /// Lets all keys begin with `prefix`, which keeps them apart from those that a cluster has already.
     pub fn with_prefix(self, prefix: &str) -> Self {
         Self { common: Arc::new(Common::with_prefix(self.spec.keys, prefix)), prefix: prefix.into(), ..self }
+    }
+
+    /// The same schedule from its start, with values and own keys that this plan has not given out so far.
+    pub fn resumed(&self) -> Self {
+        let skipped = self.used.load(Ordering::Relaxed);
+        let (used, common) = (Arc::new(skipped.into()), Arc::new(self.common.resumed()));
+        Self { skipped, used, common, turns: Arc::default(), ..self.clone() }
     }
 
     /// The key of this run for `name`.
@@ -438,8 +450,10 @@ impl Stream {
             here
         });
         let is_burst = plan.burst > 1;
+        let unique = plan.skipped + number;
+        plan.used.fetch_max(unique + 1, Ordering::Relaxed);
         let offered =
-            once.then(|| plan.own_place(self.group, number)).map(|place| (place, plan.own_key(place)));
+            once.then(|| plan.own_place(self.group, unique)).map(|place| (place, plan.own_key(place)));
         let mut own_key = offered.as_ref().map(|(_, key)| Arc::clone(key));
         // All operations of a burst have the same key.
         let key = own_key.take_if(|_| is_burst).unwrap_or_else(|| plan.key(plan.era(slot, at), slot));
@@ -449,7 +463,7 @@ impl Stream {
             more_keys: more_slots.into_iter().map(|slot| plan.key(plan.era(slot, at), slot)).collect(),
             own_key,
             is_burst,
-            number: number * u64::from(plan.clients) + u64::from(self.client) + 1,
+            number: unique * u64::from(plan.clients) + u64::from(self.client) + 1,
         });
         if let Some((place, _)) = offered.filter(|(_, offered)| *offered == key) {
             plan.used_own_keys[place].store(true, Ordering::Relaxed);

@@ -232,8 +232,8 @@ pub(super) fn is_of_the_load(op: &OpSpec, value: &Value) -> bool {
             text.strip_prefix('m').is_some_and(|rest| rest.starts_with(|digit: char| digit.is_ascii_digit()))
         }
         Value::Text(text) => {
-            let number = text.strip_prefix('v').and_then(|rest| rest.trim_end_matches('x').strip_suffix('.'));
-            number.is_some_and(|number| number.parse::<u64>().is_ok())
+            let number = text.strip_prefix('v').and_then(|rest| rest.split_once('.'));
+            number.is_some_and(|(number, _)| number.parse::<u64>().is_ok())
         }
         _ => false,
     }

@@ -11,10 +11,12 @@ use super::plan::{Plan, Planned};
 use super::session::Session;
 use super::targets::Targets;
 use histories::history::{Outcome, Value};
-use loads::Invoke;
+use loads::{Effect, Invoke};
 
 /// The time between two attempts at an operation.
 const RETRY_INTERVAL: Duration = Duration::from_millis(100);
+/// How many operations are drawn in search of a change. The mix may have none.
+const MAX_DRAWS: usize = 1_000;
 
 /// Performs the load's set-up, in order. An operation that fails is tried again at the next node, until `within` is over.
 ///
@@ -46,27 +48,41 @@ pub async fn set_up(plan: &Arc<Plan>, targets: &Arc<Targets>, within: Duration) 
     Ok(())
 }
 
-/// Performs one of `writes` after the other at the first node, until one succeeds. They are spread over `within`, unless it
-/// `is_over`. Returns how many were tried, and whether the last succeeded.
+/// Performs the first writes of `plan` at the first node, until one succeeds, and returns whether one did. A few attempts are spread
+/// over `within`, unless it `is_over`.
 pub async fn write_one(
     plan: &Arc<Plan>,
     targets: &Arc<Targets>,
-    writes: &[Invoke],
     within: Duration,
     is_over: impl Fn() -> bool,
-) -> (usize, bool) {
+) -> bool {
+    const ATTEMPTS: usize = 4;
     let mut session = session(plan, targets, 0);
-    for (tried, write) in writes.iter().enumerate() {
-        // The first may fail only because a driver has to connect again.
-        if tried > 1 && !write.op.may_fail && !is_over() {
-            tokio::time::sleep(within / writes.len() as u32).await;
+    let adds =
+        |it: &Planned| it.op.changes(&it.value) && !matches!(it.op.effect, Effect::Takes | Effect::Removes);
+    let (mut writes, mut may_fail) = (Vec::new(), Vec::new());
+    for write in std::iter::repeat_with(|| session.stream.next_planned()).take(MAX_DRAWS).filter(adds) {
+        if write.op.may_fail {
+            may_fail.push(write)
+        } else {
+            writes.push(write)
         }
-        let answer = session.perform(&plan.unscheduled(write.clone(), 0), true).await;
-        if answer.is_some_and(|answer| answer.outcome == Outcome::Ok) {
-            return (tried + 1, true);
+        if writes.len() == ATTEMPTS {
+            break;
         }
     }
-    (writes.len(), false)
+    for (tried, write) in
+        if writes.is_empty() { may_fail } else { writes }.into_iter().take(ATTEMPTS).enumerate()
+    {
+        // The first may fail only because a driver has to connect again.
+        if tried > 1 && !write.op.may_fail && !is_over() {
+            tokio::time::sleep(within / ATTEMPTS as u32).await;
+        }
+        if session.perform(&write, true).await.is_some_and(|answer| answer.outcome == Outcome::Ok) {
+            return true;
+        }
+    }
+    false
 }
 
 /// Lets the first client of a load that has ended go on with its changes, until one has succeeded at each of the nodes that
@@ -77,8 +93,6 @@ pub async fn change_on(
     mut stalled: Vec<Option<String>>,
     is_over: impl Fn() -> bool,
 ) {
-    /// Changes may have come from single requests only, and the mix have none.
-    const MAX_DRAWS: usize = 1_000;
     let Some(left) = targets.first_client.lock().take() else {
         return;
     };

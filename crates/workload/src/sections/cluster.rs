@@ -165,6 +165,12 @@ pub(crate) const KEYS: &[Key] = &[
          losses are counted and shown", || json!({ "enum": Durability::NAMES }))
         .or("disk"),
     key(
+        "may-lose-tail",
+        "whether a crash may take the latest acknowledged writes, as long as all before some moment are kept. Only \
+         `harness crash` on a single node judges that; elsewhere a violation is then `unknown` (default false)",
+        truth_schema,
+    ),
+    key(
         "sync-setup",
         "whether all that the nodes have written before the load counts as synced; if not, a power loss can take it. For \
          `harness crash` it does only if this key is written (default true)",
@@ -172,8 +178,8 @@ pub(crate) const KEYS: &[Key] = &[
     ),
     key(
         "file-system",
-        "what a power loss and a failed sync may do to files. `ext4`: any sync also saves all names; `posix`: a name needs a sync of \
-         its folder, an unsynced append may hold zeros, `O_DIRECT` is no sync, and a failed sync may drop its data for good",
+        "what a power loss and a failed sync may do to files. `ext4`: names change in one order, and most syncs save them; `posix`: a name needs a sync of \
+         its folder, `O_DIRECT` is no sync, and a failed sync may drop its data for good",
         || json!({ "enum": FileSystem::NAMES }),
     )
     .or("ext4"),
@@ -452,6 +458,7 @@ pub(crate) fn cluster(
         views: truth("views"),
         own_messages: section.field("own-messages").and_then(|field| field.truth()).unwrap_or(true),
         keeps_clock: truth("keeps-clock"),
+        may_lose_tail: section.field("may-lose-tail").map_or(Some(false), |field| field.truth())?,
         syncs_setup: section.field("sync-setup").map_or(Some(true), |field| field.truth())?,
         file_system: word("file-system", &FileSystem::NAMES)
             .and_then(FileSystem::from_name)

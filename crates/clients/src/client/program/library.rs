@@ -125,6 +125,11 @@ impl Library {
         }
     }
 
+    /// Closes the node's standard input, and hears nothing more of its process.
+    pub fn hang_up(&self) {
+        self.process.lock().take().iter().for_each(|process| process.life.close(ENDED));
+    }
+
     /// Whether the node runs, and has answered `ready`.
     pub fn is_ready(&self) -> bool {
         self.process().is_some_and(|process| process.is_ready())

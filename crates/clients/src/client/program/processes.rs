@@ -1,6 +1,7 @@
 //! The processes of a client program: starting them, asking them, and starting them again.
 
 use std::collections::BTreeMap;
+use std::sync::atomic::{AtomicBool, Ordering::SeqCst};
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 
@@ -22,6 +23,8 @@ use super::words::{self, NodeAddress, Question};
 use crate::client::http::RequestError;
 use crate::client::protocol::Protocol;
 use crate::client::timer::show_timeout;
+
+const RESTED: &str = "the client program was ended";
 
 /// How a client program is run.
 #[derive(Clone, Debug)]
@@ -60,6 +63,10 @@ struct Slot {
     turn: tokio::sync::Mutex<()>,
     /// The process that has served each process of the history. Sessions and locks end with it, so no other may take its place.
     served: Mutex<BTreeMap<u64, Weak<Life>>>,
+    /// Whether no process may run until one is asked for again.
+    is_resting: AtomicBool,
+    /// Whether none has started since it rested.
+    is_cold: AtomicBool,
 }
 
 impl Programs {
@@ -86,15 +93,35 @@ impl Programs {
 
     /// Starts all processes, and waits until they have read their first line or one has made a mistake.
     pub async fn start(&self) {
-        let deadline = Instant::now() + self.settings.start_within;
-        join_all(self.slots.iter().enumerate().map(async |(number, slot)| {
-            if timeout_at(deadline, self.started(slot)).await.is_err() {
-                let within = humantime::format_duration(self.settings.start_within);
-                let what = format!("has not read its first line within `cluster.ready-within`, {within}");
-                self.blame(number, what);
-            }
-        }))
-        .await;
+        join_all((0..self.slots.len()).map(|number| self.start_one(number))).await;
+    }
+
+    async fn start_one(&self, number: usize) {
+        let (slot, within) = (&self.slots[number], self.settings.start_within);
+        slot.is_resting.store(false, SeqCst);
+        if tokio::time::timeout(within, self.started(slot)).await.is_err() {
+            let within = humantime::format_duration(within);
+            self.blame(
+                number,
+                format!("has not read its first line within `cluster.ready-within`, {within}"),
+            );
+        }
+        slot.is_cold.store(false, SeqCst);
+    }
+
+    /// Ends all processes, and with them all that a driver remembers. Each starts anew when it is next asked, and that takes
+    /// nothing from the time of its request.
+    pub async fn rest(&self) {
+        for slot in &self.slots {
+            slot.is_resting.store(true, SeqCst);
+            slot.is_cold.store(true, SeqCst);
+            slot.life.borrow().iter().for_each(|life| life.give_up(RESTED));
+        }
+        for slot in &self.slots {
+            // The sender is alive.
+            let _ = slot.life.subscribe().wait_for(Option::is_none).await;
+            slot.served.lock().clear();
+        }
     }
 
     /// The ids of the nodes.
@@ -155,7 +182,11 @@ impl Programs {
         line: Option<&mut String>,
         teller: Option<Teller>,
     ) -> Result<Json, RequestError> {
-        let (slot, began) = (&self.slots[self.number_of(question.process)], Instant::now());
+        let number = self.number_of(question.process);
+        if self.slots[number].is_cold.load(SeqCst) {
+            self.start_one(number).await;
+        }
+        let (slot, began) = (&self.slots[number], Instant::now());
         let is_shared = self.slots.len() == 1;
         let free = async {
             let turn = if is_shared { None } else { Some(slot.turn.lock().await) };
@@ -243,6 +274,9 @@ impl Programs {
             if self.mistake().is_some() {
                 return;
             }
+            if slot.is_resting.load(SeqCst) {
+                continue;
+            }
             let launcher = Arc::clone(&self.launcher);
             let Ok(pipes) = spawn_blocking(move || launcher.start(number)).await else { return };
             let take_over = |(input, output): (_, std::io::PipeReader)| {
@@ -255,6 +289,9 @@ impl Programs {
                 Err(error) => return self.conduct.blame(format!("cannot be started: {error}"), Vec::new()),
             };
             slot.life.send_replace(Some(Arc::clone(&life)));
+            if slot.is_resting.load(SeqCst) {
+                life.give_up(RESTED);
+            }
             let listening = async {
                 life.flush().await;
                 life.listen(output).await

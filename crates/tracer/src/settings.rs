@@ -37,7 +37,8 @@ pub struct Traced {
     pub clock: bool,
 }
 
-/// The rules by which a disk keeps what was not synced. The milder model sorts first.
+/// The rules by which a disk keeps what was not synced. The milder model sorts first. The methods are those of a power loss in a
+/// run; [`Timeline`](crate::record::Timeline) has finer ones.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum FileSystem {

@@ -164,8 +164,12 @@ fn run_unpacked(more: Json, mut others: Json, sets: &[&str]) -> Ended {
 fn a_right_store_on_an_undeclared_port_is_valid_beside_a_job_that_writes_to_it_as_root() {
     let seed = "for key in k1 k2 demo; do harness client --node http://n1:40000 --retry 20 put $$key demo || exit; done";
     let jobs = json!({ "seed": { "command": ["sh", "-c", seed] } });
-    let results = run_unpacked(json!({}), jobs, &[]).expect_code(0).json();
+    let results = run_unpacked(json!({}), jobs.clone(), &[]).expect_code(0).json();
     assert!(results["notes"].to_string().contains("no fault hits: seed"), "{}", results["notes"]);
+    // A step of the set-up may name keys, so the load's get no prefix, and may be those of the job.
+    let ended = run_unpacked(json!({}), jobs, &["--set=setup=[{ run = 'true' }]"]);
+    assert!(matches!(ended.status.code(), Some(0 | 3)), "{}", ended.stdout);
+    assert!(ended.json()["notes"].to_string().contains("seed sent data to the store"), "{}", ended.stdout);
 }
 
 #[test]

@@ -107,6 +107,43 @@ cases!(a_wrong_node {
         &["--errors"],
         ["lost", "after a sync of . has failed with EIO", "ext4"],
     ),
+    that_ignores_a_failed_rename => finds(
+        ":",
+        r#"echo "$(cat $key 2>&-)$value," > new && sync new && { mv new $key || :; } && sync ."#,
+        &["--errors"],
+        ["lost", "after a rename to k1 has failed with EIO", "none"],
+    ),
+    that_syncs_an_unchanged_file_after_its_rename => finds(
+        "touch lock; sync .",
+        r#"echo "$(cat $key 2>&-)$value," > new && sync new && mv new $key && sync lock"#,
+        &["--set=cluster.sync-setup=true"],
+        ["lost", "under the load", "ext4"],
+    ),
+    that_loses_all_at_the_third_write_after_a_restart => finds(
+        "[ -e k1 ] && count=10",
+        &format!(r#"{{ [ "$((count += 1))" != 13 ] || rm $key; }} && {REPLACES}"#),
+        &[],
+        ["lost", "under the load, and another after a second load", "none"],
+    ),
+    that_rewrites_its_file_at_its_shutdown => finds(
+        r#"trap 'all=$(cat k1); echo "$all" > k1; sync k1' EXIT"#,
+        REPLACES,
+        &[],
+        ["lost", "during a clean shutdown", "ext4"],
+    ),
+    that_has_no_file_for_a_moment_of_its_shutdown => finds(
+        "trap 'all=$(cat k1); rm k1; sync .; echo $all > new; sync new; mv new k1; sync .' EXIT; sync .",
+        REPLACES,
+        &[],
+        ["lost", "during a clean shutdown", "none"],
+    ),
+    // It takes a mark for proof that the file is synced, and sets that mark when it starts.
+    that_trusts_what_a_kill_has_left_in_the_cache => finds(
+        "[ -e checked ] && [ ! -s new ] && [ -e new ] && [ ! -e k1 ] && exit 1; [ -s new ] && [ ! -e k1 ] && { touch checked; sync .; }",
+        REPLACES,
+        &[],
+        ["does-not-start", "under the load, and a power loss during the recovery", "ext4"],
+    ),
     that_keeps_its_data_elsewhere_and_unsynced => finds(
         "mkdir -p /tmp/crash-points; cd /tmp/crash-points; sync /tmp",
         r#"echo "$value," >> $key"#,
@@ -141,6 +178,89 @@ fn a_finding_in_the_first_start_repeats_without_the_harness() {
     let finding = first_finding(&lab, &["--set=cluster.sync-setup=true"]);
     assert_eq!(finding["stage"], "load");
     assert!(repeated(&lab, &finding).contains(r#""type":"ok","value":["#));
+}
+
+#[test]
+fn two_errors_are_two_findings_and_each_folder_has_the_program() {
+    let before = "[ -e head ] || { echo whole > head; sync head; }; [ -s head ] || { echo 'error: no header' >&2; exit 1; }
+        grep -q whole head || { echo 'error: bad header' >&2; exit 1; }";
+    let lab = lab(before, REPLACES);
+    let mut command = lab.command();
+    command.arg("crash").arg(lab.file()).args(["--json", "--for=10m", "--out=found", "--jobs=2"]);
+    let mut running = lab.start_command(command);
+    running.until("both are found", || {
+        journal(&lab).iter().filter(|line| line["found"].is_object()).count() >= 2
+    });
+    running.signal(Signal::SIGINT);
+    let findings = running.wait().expect_code(1).json()["findings"].as_array().unwrap().clone();
+    fs::remove_file(lab.dir.path().join("client.sh")).unwrap();
+    let said = histories::sorted(findings.iter().map(|finding| repeated(&lab, finding)));
+    assert_eq!(said, ["error: bad header\n", "error: no header\n"]);
+}
+
+#[test]
+fn a_node_that_fails_only_on_a_copy_of_its_files_is_not_blamed() {
+    let before = r#"[ -e own ] || { stat -c %i:%W:%w "$(touch log; echo log)" > new; sync new; mv new own; sync .; }
+        [ "$(cat own)" = "$(stat -c %i:%W:%w log)" ] || exit 1"#;
+    let summary = crash(&lab(before, REPLACES), &["--set=cluster.sync-setup=true", "--partition=1/2"])
+        .expect_code(3)
+        .json();
+    assert!(summary["doubt"][0].as_str().unwrap().contains("but not after a real kill"), "{summary:#}");
+}
+
+#[test]
+fn a_node_that_may_lose_its_tail_must_keep_a_prefix() {
+    let flags = ["--set=cluster.may-lose-tail=true", "--set=cluster.sync-setup=true"];
+    // Its file is always whole, but its last names may be lost.
+    let lazy = r#"echo "$(cat $key 2>&-)$value," > new && sync new && mv new $key"#;
+    let summary = crash(&lab(":", lazy), &[&flags[..], &["--partition=1/4"]].concat()).expect_code(0).json();
+    assert_ne!(summary["checks"]["set"], 0);
+    assert_eq!(first_finding(&lab(":", lazy), &flags[1..])["kind"], "lost");
+    // Each element has a file of its own, and any of them may be empty.
+    let scattered = lab("cat [0-9]* > k1 2>&-", r#"echo "$value," > $value && echo "$value," >> $key"#);
+    let story = first_finding(&scattered, &flags)["story"].to_string();
+    assert!(story.contains("No prefix of the writes"), "{story}");
+}
+
+fn commands(run: &str, check: &str, more: &[&str]) -> (Lab, Ended) {
+    let lab = Lab::new("commands");
+    fs::write(lab.dir.path().join("check.sh"), check).unwrap();
+    let words = ["crash", "--json", "--setup", "echo old > f", "--run", run, "--check", "sh check.sh"];
+    let ended = command(&lab, &[&words[..], more].concat());
+    (lab, ended)
+}
+
+const EITHER: &str = "grep -q -e old -e new f";
+const DURABLE: &str =
+    r#"grep -q new f || { grep -q old f && ! grep -q done "$HARNESS_OUTPUT"; } || { echo stale; exit 1; }"#;
+
+#[test]
+fn a_plain_command_is_judged_by_its_check_and_by_what_it_had_printed() {
+    let safe = "echo new > t && sync t && mv t f";
+    for (run, check, more, code) in [
+        ("echo new > f", EITHER, &[][..], 1),
+        (safe, EITHER, &["--errors"], 0),
+        ("echo new > t; sync t; mv t f", EITHER, &["--errors"], 1),
+        (&format!("{safe} && sync . && echo done"), DURABLE, &[], 0),
+        (&format!("{safe} && sync f && echo done"), DURABLE, &[], 0),
+        (&format!("{safe} && sync f && echo done"), DURABLE, &["--set=cluster.file-system=posix"], 1),
+        (&format!("echo begun > /dev/stdout; {safe} && sync . && echo done > /dev/stdout"), DURABLE, &[], 0),
+        (&format!("{safe}; sleep 60 &"), EITHER, &[], 3),
+        (safe, "true", &[], 3),
+        ("cat f", EITHER, &[], 3),
+        (safe, "grep -q new f", &[], 2),
+        (safe, "grep -q old f", &[], 2),
+        ("exit 1", EITHER, &[], 2),
+    ] {
+        let ended = commands(run, check, more).1;
+        assert_eq!(ended.status.code(), Some(code), "{run}, {check}: {}{}", ended.stdout, ended.stderr);
+    }
+    let (lab, ended) = commands(&format!("{safe} && echo done && sync ."), DURABLE, &[]);
+    let finding = &ended.expect_code(1).json()["findings"][0];
+    assert_eq!(
+        (&finding["when"], repeated(&lab, finding)),
+        (&"while the command runs".into(), "stale\n".to_owned())
+    );
 }
 
 #[test]

@@ -6,13 +6,15 @@ use harness::cli::selftest::{CASES, Case};
 
 use crate::support::Lab;
 
-/// The quick cases, and for each bug that has none, the first of its long ones.
+/// The first case of each bug, a quick one if it has any, and every fourth quick one of the correct nodes. `.ci/soak` runs all.
 fn cases() -> Vec<&'static Case> {
     let stands_for_its_bug = |case: &Case| {
         let same = CASES.iter().filter(|other| (other.system(), other.bug) == (case.system(), case.bug));
         same.min_by_key(|other| other.is_long()).is_some_and(|first| first.workload == case.workload)
     };
-    CASES.iter().filter(|case| !case.is_long() || stands_for_its_bug(case)).collect()
+    let correct =
+        CASES.iter().filter(|case| case.bug.is_none() && !case.is_long() && !stands_for_its_bug(case));
+    CASES.iter().filter(|case| stands_for_its_bug(case)).chain(correct.step_by(4)).collect()
 }
 
 /// Runs one case. If it does not come out as it should, returns what the self-test said and why the run ended as it did.

@@ -6,7 +6,7 @@ use std::ops::Range;
 use tracer::record::{Change, Effect, Failure, Fate, Moment, Recording, Scope, Step};
 
 use super::life::{Course, Injection, Origin, Stage, State};
-use super::places::Home;
+use super::places::{Call, Home};
 
 /// The most calls of one life that a finding lists.
 pub const BRIEF: usize = 8;
@@ -22,6 +22,7 @@ fn call(step: &Step, home: &Home) -> String {
         (Effect::Change(Change::Resize { .. }), _) if step.call == "open" => ", O_TRUNC".to_owned(),
         (Effect::Change(Change::Names(_)), _) if step.call == "open" => ", O_CREAT".to_owned(),
         (Effect::Change(Change::Resize { from, to, .. }), _) => format!(", from {from} to {to} bytes"),
+        (Effect::Sync { .. }, _) if path.is_empty() => return "all until here counts as synced".to_owned(),
         (Effect::Sync { scope: Scope::Direct(..), .. }, _) => return "  which has O_DIRECT".to_owned(),
         (Effect::Sync { .. }, _) if !step.call.contains("sync") => {
             return "  which syncs these bytes".to_owned();
@@ -78,8 +79,9 @@ fn relevant(state: &State, most: usize) -> BTreeSet<usize> {
     let (crash, steps, lost) = (state.crash(), &state.life.recording.steps, state.lost.steps());
     let end = crash.point().steps;
     let is_sync = |step: &usize| matches!(steps[*step].effect, Effect::Sync { .. });
-    let failed =
-        (0..end).filter(|step| steps[*step].effect.is_failure()).flat_map(|step| step..end.min(step + 2));
+    let failed = (0..end)
+        .filter(|step| steps[*step].effect.is_failure())
+        .flat_map(|step| (step..end).filter(|it| is_shown(&steps[*it])).take(2));
     let first = lost.first().copied().unwrap_or(end);
     let last_sync = (0..first).rfind(|step| {
         is_sync(step)
@@ -157,7 +159,7 @@ pub fn lines(state: &State, home: &Home, most: usize) -> Vec<String> {
 /// When the crashes of `state` come: "during the first start".
 pub fn when(state: &State) -> String {
     let of_one = |state: &&State| match (&state.life.origin, state.stage()) {
-        (Origin::Error(Injection { failure, file, .. }), _) => match failure {
+        (Origin::Error(Injection { failure, call: Call { file, .. } }), _) => match failure {
             Failure::Sync => format!("after a sync of {file} has failed with EIO"),
             Failure::Write => format!("after a write to {file} has failed with EIO"),
             Failure::FullDisk => format!("after a write to {file} has met a full disk"),

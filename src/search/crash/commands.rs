@@ -1,6 +1,9 @@
 //! Plain commands in the place of a node: one prepares a folder, one is crashed in it, and one checks each state.
 
 use std::collections::BTreeMap;
+use std::fs::File;
+use std::io::Read as _;
+use std::os::unix::fs::OpenOptionsExt as _;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
@@ -9,9 +12,10 @@ use parking_lot::Mutex;
 use tracer::FileSystem;
 use tracer::record::{Content, Effect, Entry, Files, Pattern, SECTOR, Sector, Timeline};
 
+use super::anchor::anchored;
 use super::life::{Life, Origin, State};
 use super::state::{Manner, Recovered, Verdict};
-use super::symptom::{Symptom, gist};
+use super::symptom::{Symptom, error_lines, gist};
 use super::tester::{Stop, Tester};
 use super::transcript::Transcript;
 use crate::run::rig::{Ran, Step, Watch};
@@ -20,14 +24,13 @@ use config::units::show_duration;
 
 /// The variable with the path of a file that has what `--run` had printed.
 pub const OUTPUT: &str = "HARNESS_OUTPUT";
-const MAX_OUTPUT: u64 = 16 << 20;
+const MAX_OUTPUT: usize = 16 << 20;
 /// A check may take so many times as long as it does without a crash, and at least this long.
 const PATIENCE: (u32, Duration) = (10, Duration::from_secs(10));
 /// The most lines of its output that a finding quotes.
 const QUOTED: usize = 4;
 /// The most files that are taken away one by one, to see whether the check can fail.
 const MAX_REMOVED: usize = 50;
-const SCRIPTS: [&str; 9] = ["sh", "bash", "py", "js", "mjs", "rb", "pl", "php", "lua"];
 
 /// Lines for the shell.
 #[derive(Clone, Debug)]
@@ -47,15 +50,34 @@ pub struct Prepared {
 }
 
 /// What a command has printed, and how much of it at each point.
+#[derive(Default)]
 pub struct Output {
     bytes: Vec<u8>,
-    lengths: Vec<u64>,
+    lengths: Vec<usize>,
+    /// Whether processes were still running when it ended.
+    pub is_unfinished: bool,
 }
 
-impl Output {
-    pub fn at(&self, point: usize) -> &[u8] {
-        &self.bytes
-            [..self.bytes.len().min(self.lengths.get(point).map_or(usize::MAX, |length| *length as usize))]
+/// The standard output of `--run`. A file would be emptied by a command that opens `/dev/stdout`.
+struct Pipe {
+    file: File,
+    output: Output,
+}
+
+impl Pipe {
+    fn new(path: &Path) -> std::io::Result<Self> {
+        if !path.exists() {
+            nix::unistd::mkfifo(path, nix::sys::stat::Mode::S_IRWXU)?;
+        }
+        let file = File::options().read(true).write(true).custom_flags(libc::O_NONBLOCK).open(path)?;
+        Ok(Self { file, output: Output::default() })
+    }
+
+    /// Reads all that has been printed, and returns how much that is.
+    fn drain(&mut self) -> usize {
+        // It ends with the error that no more is there.
+        let _ = (&self.file).take(MAX_OUTPUT as u64).read_to_end(&mut self.output.bytes);
+        self.output.bytes.len()
     }
 }
 
@@ -84,25 +106,8 @@ impl Commands {
     /// They run in another folder, so programs and scripts in `here` get their whole paths.
     pub fn new(setup: Option<&str>, run: &str, check: &str, here: &Path) -> Self {
         let mut scripts = Vec::new();
-        let mut anchored = |line: &str| {
-            let is_break = |letter: char| letter.is_whitespace() || ";&|()<>'\"".contains(letter);
-            let anchor = |part: &str| {
-                let word = part.trim_end_matches(is_break);
-                let path: PathBuf = here.join(word).components().collect();
-                let is_script =
-                    path.extension().is_some_and(|ending| SCRIPTS.iter().any(|known| ending == *known));
-                let is_program = || word.contains('/') && workload::find_command(word, &[here], None).is_ok();
-                if !(path.is_file() && (is_script || is_program())) {
-                    return part.to_owned();
-                }
-                let whole =
-                    format!("{}{}", shell_words::quote(&path.display().to_string()), &part[word.len()..]);
-                scripts.push(path);
-                if word.starts_with('/') { part.to_owned() } else { whole }
-            };
-            line.split_inclusive(is_break).map(anchor).collect::<String>()
-        };
-        let (setup, run, check) = (setup.map(&mut anchored), anchored(run), anchored(check));
+        let mut anchor = |line: &str| anchored(line, here, &mut scripts);
+        let (setup, run, check) = (setup.map(&mut anchor), anchor(run), anchor(check));
         Self { setup, run, check, scripts }
     }
 }
@@ -113,7 +118,8 @@ fn ending(ran: &Ran) -> String {
         Some(status) => format!("ended with {status}"),
         None => format!("had not ended after {}", show_duration(Duration::from_secs(ran.took.as_secs()))),
     };
-    let last = ran.log[ran.log.len().saturating_sub(QUOTED)..].join(" ⏎ ");
+    let first = error_lines(&ran.log).start.min(ran.log.len().saturating_sub(QUOTED));
+    let last = ran.log[first..ran.log.len().min(first + QUOTED)].join(" ⏎ ");
     if last.is_empty() { how } else { format!("{how}: `{last}`") }
 }
 
@@ -140,7 +146,6 @@ impl Tester<'_> {
         let env = [(OUTPUT, output.as_path()), ("GIT_CEILING_DIRECTORIES", home.parent().unwrap_or(&home))];
         let env = BTreeMap::from(env.map(|(name, path)| (name.to_owned(), path.display().to_string())));
         let (argv, is_tested) = (["sh", "-c", line].map(str::to_owned).to_vec(), watch.is_some());
-        let stop = &|| stop() || output.metadata().is_ok_and(|about| about.len() > MAX_OUTPUT);
         self.on(files, watch.unwrap_or_default(), |rig, start| {
             rig.run_command(Step { start, argv, env, is_tested, within, stop })
         })
@@ -187,27 +192,33 @@ impl Tester<'_> {
         Watch { fails, mut kills }: Watch,
         stop: Stop<'_>,
     ) -> Result<(Life, Option<String>), String> {
-        let (file, lengths) = (self.output_file(), Arc::new(Mutex::new(Vec::new())));
-        let (path, noted) = (file.clone(), Arc::clone(&lengths));
+        let path = self.output_file().with_extension("pipe");
+        let pipe =
+            Arc::new(Mutex::new(Pipe::new(&path).map_err(|error| format!("{}: {error}", path.display()))?));
+        let read = Arc::clone(&pipe);
         let kills = move |point: &tracer::record::Point| {
-            noted.lock().push(path.metadata().map_or(0, |about| about.len()));
+            let mut pipe = read.lock();
+            let length = pipe.drain();
+            pipe.output.lengths.push(length);
             kills(point)
         };
         let files = self.common.prepared.get().map(|it| it.files.clone()).unwrap_or_default();
-        let (line, watch) =
-            (format!("exec >>\"${OUTPUT}\"; {}", commands.run), Watch { fails, kills: Box::new(kills) });
+        let line = format!("exec >{}; {}", shell_words::quote(&path.display().to_string()), commands.run);
+        let (watch, stop) =
+            (Watch { fails, kills: Box::new(kills) }, &|| pipe.lock().drain() > MAX_OUTPUT || stop());
         let ran = self.shell((&line, b""), (files, false), Some(watch), (self.common.time, stop))?;
-        let bytes = std::fs::read(&file).map_err(|error| format!("{}: {error}", file.display()))?;
-        let failure = match bytes.len() as u64 > MAX_OUTPUT {
+        let output =
+            Output { is_unfinished: ran.has_left_processes, ..std::mem::take(&mut pipe.lock().output) };
+        let failure = match output.bytes.len() > MAX_OUTPUT {
             true => Some(format!("--run prints more than {} MiB", MAX_OUTPUT >> 20)),
             false => {
                 (!has_succeeded(&ran)).then(|| format!("--run fails without any crash: it {}", ending(&ran)))
             }
         };
-        let (transcript, file_system) =
-            ((Transcript::default(), ran.lived.epoch), self.common.subject.workload.cluster.file_system);
-        let mut life = Life::new((origin, ran.lived), transcript, &Default::default(), file_system);
-        life.output = Some(Output { bytes, lengths: lengths.lock().clone() });
+        let transcript = (Transcript::default(), ran.lived.epoch);
+        let mut life =
+            Life::new((origin, ran.lived), transcript, &Default::default(), &self.common.subject.workload);
+        life.output = Some(output);
         Ok((life, failure))
     }
 
@@ -291,7 +302,7 @@ pub fn outputs(scratch: &Path) -> PathBuf {
 }
 
 pub fn printed(state: &State) -> &[u8] {
-    state.life.output.as_ref().map_or(&[], |output| output.at(state.point))
+    state.life.output.as_ref().map_or(&[], |output| &output.bytes[..output.lengths[state.point]])
 }
 
 /// `files` with all contents garbled, with all of them empty, and without each of the first few entries.

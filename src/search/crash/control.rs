@@ -8,7 +8,7 @@ use std::sync::Arc;
 use tracer::record::{Kills, Moment, Pattern, Point};
 
 use super::life::{Life, Origin, State};
-use super::places::Home;
+use super::places::{Call, Home};
 use super::state::{Manner, Verdict};
 use super::tester::Tester;
 use crate::run::rig::Watch;
@@ -51,25 +51,25 @@ impl Tester<'_> {
         };
         let lived = self.restart(earlier, watch, manner)?;
         let judged = self.judge(earlier.clone(), &lived)?;
-        let file_system = self.common.subject.workload.cluster.file_system;
         Ok(Life::new(
             (Origin::Recovery(judged.state), lived),
             judged.transcript,
             &judged.history,
-            file_system,
+            &self.common.subject.workload,
         ))
     }
 }
 
-/// The point is known by its call, its kind of file, and its number among these. The end of a life needs no kill of its own.
+/// The end of a life needs no kill of its own.
 fn kills_at(state: &State, home: Home) -> Kills {
-    let sort = move |point: &Point| (point.moment, point.call, home.kind_of_file(&point.path));
-    let wanted = sort(state.crash().point());
-    let mut left =
-        state.life.recording.points[..=state.point].iter().filter(|point| sort(point) == wanted).count();
+    let Point { moment, call, .. } = *state.crash().point();
+    let is_like = move |point: &Point| moment != Moment::End && (point.moment, point.call) == (moment, call);
+    let points = &state.life.recording.points;
+    let files: Vec<String> =
+        points.iter().filter(|point| is_like(point)).map(|point| home.kind_of_file(&point.path)).collect();
+    let place = points[..state.point].iter().filter(|point| is_like(point)).count();
+    let mut is_it = Call::all(&files).into_iter().nth(place).map(Call::seeker);
     Box::new(move |point| {
-        let counts = point.moment != Moment::End && left > 0 && sort(point) == wanted;
-        left -= usize::from(counts);
-        counts && left == 0
+        is_like(point) && is_it.as_mut().is_some_and(|is_it| is_it(&home.kind_of_file(&point.path)))
     })
 }

@@ -12,7 +12,7 @@ use super::commands::{self, Obstacle};
 use super::frontier::{Frontier, spots};
 use super::journal::{Line, Outcome};
 use super::life::{Injection, Life, Origin};
-use super::places::Home;
+use super::places::{Call, Home};
 use super::progress::{Options, Progress, Search, resume};
 use super::subject::Subject;
 use super::summary::Summary;
@@ -156,10 +156,10 @@ impl Search<'_> {
         tester: &mut Tester<'_>,
         home: &Home,
     ) -> Result<(Arc<Life>, Option<String>), Obstacle> {
-        let calls = Arc::new(Mutex::new(BTreeMap::new()));
+        let calls = Arc::new(Mutex::new(BTreeMap::<_, Vec<_>>::new()));
         let (counted, at) = (Arc::clone(&calls), home.clone());
         let count = move |failure, path: &Path| {
-            *counted.lock().entry((failure, at.kind_of_file(path))).or_insert(0) += 1;
+            counted.lock().entry(failure).or_default().push(at.kind_of_file(path));
             false
         };
         let (commands, stop) = (self.subject.commands.as_ref(), &|| self.is_stopped());
@@ -167,7 +167,7 @@ impl Search<'_> {
         let (run, failure) =
             tester.record(Origin::Load, Watch { fails: Box::new(count), ..Watch::default() }, stop)?;
         let run = Arc::new(run);
-        let blindness = match (commands, failure) {
+        let mut blindness = match (commands, failure) {
             (Some(_), Some(why)) => return Err(Obstacle::Usage(why)),
             (None, Some(why)) => return Err(Obstacle::Broken(why)),
             (Some(commands), None) => tester.try_check(commands, &run, stop)?,
@@ -181,13 +181,22 @@ impl Search<'_> {
                 format!("the load after its first {} s, which a longer --for records", time.as_secs())
             }),
         });
+        if run.output.as_ref().is_some_and(|output| output.is_unfinished) {
+            let why = "--run has ended before processes that it had started, which were then killed; let it `wait` for them";
+            blindness.get_or_insert(why.to_owned());
+        }
+        let is_bank = commands.is_none() && *self.subject.workload.load.kind == loads::BANK;
+        left_out.extend(
+            is_bank
+                .then(|| "whether whole transfers are lost, which a bank's balances do not show".to_owned()),
+        );
         left_out.extend((!self.options.errors).then(|| "calls that fail, which --errors adds".to_owned()));
         let calls = calls.lock();
         let fill = |frontier: &mut Frontier| {
-            for ((failure, file), count) in calls.iter().filter(|_| self.options.errors) {
-                (0..*count).for_each(|number| {
-                    frontier.add_error(Injection { failure: *failure, file: file.clone(), number })
-                });
+            for (failure, files) in calls.iter().filter(|_| self.options.errors) {
+                Call::all(files)
+                    .into_iter()
+                    .for_each(|call| frontier.add_error(Injection { failure: *failure, call }));
             }
             frontier.add(&run, spots(&run, home), None)
         };

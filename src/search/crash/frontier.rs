@@ -86,8 +86,8 @@ pub struct Frontier {
     /// By turn, and by the order of arrival.
     tasks: BTreeMap<(u64, u64), Task>,
     arrivals: u64,
-    /// The states that a whole load follows, which takes far longer than any other task, and how many have been begun.
-    loads: (VecDeque<Task>, u32),
+    /// The states that a whole load follows, which takes far longer than any other task.
+    loads: VecDeque<Task>,
     /// For each kind of point, apart for recoveries: its number, and how many points of it there are.
     kinds: HashMap<(bool, String), (usize, u64)>,
     own: HashMap<u64, Own>,
@@ -127,7 +127,7 @@ impl Frontier {
             None => turn,
         };
         if turn > 0 && matches!(&task, Task::State(Candidate { course: Course::Load, .. })) {
-            return if turn == 1 { self.loads.0.push_front(task) } else { self.loads.0.push_back(task) };
+            return if turn == 1 { self.loads.push_front(task) } else { self.loads.push_back(task) };
         }
         self.arrivals += 1;
         self.tasks.insert((turn, self.arrivals), task);
@@ -184,23 +184,22 @@ impl Frontier {
     }
 
     pub fn add_error(&mut self, injection: Injection) {
-        let id = id(&format!("{injection:?}"));
+        let Injection { failure, call } = &injection;
+        let (id, turn) = (id(&format!("{failure:?} {} {}", call.file, call.number)), call.number as u64 + 1);
         if self.is_own(id) {
             self.own.insert(id, Own { stage: Stage::Error, place: None });
-            self.push(id, injection.number + 1, Task::Error(id, injection));
+            self.push(id, turn, Task::Error(id, injection));
         }
     }
 
     pub fn is_empty(&self) -> bool {
-        self.tasks.is_empty() && self.loads.0.is_empty()
+        self.tasks.is_empty() && self.loads.is_empty()
     }
 
-    /// A whole load comes next if `has_time_for` one after so many others, or if nothing else is left.
-    pub fn next(&mut self, has_time_for: impl Fn(u32) -> bool) -> Option<Task> {
-        let is_due =
-            self.tasks.first_key_value().is_none_or(|((turn, _), _)| *turn > 0 && has_time_for(self.loads.1));
-        let load = is_due.then(|| self.loads.0.pop_front()).flatten();
-        self.loads.1 += u32::from(load.is_some());
+    /// A whole load comes next if the search `has_time` for one, or if nothing else is left.
+    pub fn next(&mut self, has_time: bool) -> Option<Task> {
+        let is_due = self.tasks.first_key_value().is_none_or(|((turn, _), _)| *turn > 0 && has_time);
+        let load = is_due.then(|| self.loads.pop_front()).flatten();
         load.or_else(|| self.tasks.pop_first().map(|(_, task)| task))
     }
 

@@ -8,11 +8,13 @@ use tracer::FileSystem;
 use tracer::record::{Crash, Failure, Lost, Moment, Pattern, Recording, Timeline};
 
 use super::commands::Output;
+use super::places::Call;
 use super::transcript::Transcript;
 use crate::run::rig::Lived;
 use clients::load::Plan;
-use histories::history::{History, Phase};
-use loads::RunRecord;
+use histories::history::{History, Op, Phase};
+use loads::{Load, RunRecord};
+use workload::Workload;
 
 /// When a crash comes, or which sort of lifetime is tried.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -47,12 +49,11 @@ pub enum Course {
     Load,
 }
 
-/// A call that is made to fail: the one with this number, from 0, among those that can fail so on this kind of file.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+/// A call that is made to fail, among those that can fail so.
+#[derive(Clone)]
 pub struct Injection {
     pub failure: Failure,
-    pub file: String,
-    pub number: u64,
+    pub call: Call,
 }
 
 #[derive(Clone)]
@@ -100,6 +101,11 @@ pub fn read(text: &str) -> Result<RunRecord, String> {
     RunRecord::read_from(text.as_bytes(), "history.jsonl".as_ref(), None).map_err(|error| error.to_string())
 }
 
+/// Whether `op` can change what the node holds.
+pub fn changes(load: &Load, op: &Op) -> bool {
+    op.is_load() && load.spec(&op.f).changes(op.input())
+}
+
 impl Life {
     /// Puts the lines of `lived` after those of its origin.
     pub fn transcript(origin: &Origin, lived: &Lived) -> (Transcript, Instant) {
@@ -120,7 +126,7 @@ impl Life {
         (origin, lived): (Origin, Lived),
         (mut transcript, epoch): (Transcript, Instant),
         history: &History,
-        file_system: FileSystem,
+        workload: &Workload,
     ) -> Self {
         let process = history.lives.values().next().and_then(|lives| lives.last());
         let mut recording = lived.recording;
@@ -128,17 +134,15 @@ impl Life {
             recording = killed.crash().continued(recording);
             // These reads have been judged. They may have shown a write that was never acknowledged, and is only in the cache.
             let reads = killed.time()..history.phase_began_ns(Phase::Done).unwrap_or(u64::MAX);
-            if !history
-                .ops
-                .iter()
-                .any(|op| op.invoked_ns > reads.start && op.invoked_ns < reads.end && op.changes())
-            {
+            if !history.ops.iter().any(|op| {
+                op.invoked_ns > reads.start && op.invoked_ns < reads.end && changes(workload.load.kind, op)
+            }) {
                 transcript = transcript.without_operations(reads);
             }
         }
         let last = recording.points.len().saturating_sub(1);
         Self {
-            timeline: Timeline::new(&recording, file_system),
+            timeline: Timeline::new(&recording, workload.cluster.file_system),
             load_end: recording.points.iter().position(|point| point.moment == Moment::Stop).unwrap_or(last),
             origin,
             recording,

@@ -6,6 +6,7 @@
 //! the harness is not its cause, and `repeat` writes it down. With `commands`, a command takes the place of the load, and another
 //! that of the recovery and the checks.
 
+mod anchor;
 mod calls;
 mod cluster;
 mod commands;

@@ -1,7 +1,8 @@
 //! Names for the files of a node and for its crash points, which mean the same in every record.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 
 use tracer::record::{Change, Crash, Effect, Recording};
 
@@ -53,6 +54,44 @@ impl Home {
     }
 }
 
+/// One of a series of calls, to be found again in another life of the program.
+#[derive(Clone)]
+pub struct Call {
+    /// The kind of its file, and its number among the calls on that kind, from 0.
+    pub file: String,
+    pub number: usize,
+    /// Its number in the series, which has these kinds of files.
+    place: usize,
+    known: Arc<BTreeSet<String>>,
+}
+
+impl Call {
+    /// `files`: the kind of file of each call.
+    pub fn all(files: &[String]) -> Vec<Self> {
+        let (known, mut counts) = (Arc::new(BTreeSet::from_iter(files.to_vec())), BTreeMap::new());
+        let call = |(place, file): (usize, &String)| {
+            let number = *counts.entry(file.clone()).and_modify(|count| *count += 1).or_insert(0);
+            Self { file: file.clone(), number, place, known: Arc::clone(&known) }
+        };
+        files.iter().enumerate().map(call).collect()
+    }
+
+    /// Is told the kind of file of each call, and says once that it is this one. A temporary file can have another name each time, so
+    /// for a new kind the place in the series decides.
+    pub fn seeker(self) -> impl FnMut(&str) -> bool {
+        let (mut place, mut number, mut is_found) = (0, 0, false);
+        move |file| {
+            let is_it = if self.known.contains(file) {
+                file == self.file && number == self.number
+            } else {
+                place == self.place
+            };
+            (place, number) = (place + 1, number + usize::from(file == self.file));
+            is_it && !std::mem::replace(&mut is_found, true)
+        }
+    }
+}
+
 /// A number that stands for `name` in a journal, and in every part of a search.
 pub fn id(name: &str) -> u64 {
     Rng::new(0, name).bits()
@@ -61,6 +100,16 @@ pub fn id(name: &str) -> u64 {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_call_is_found_again_among_others_and_under_a_new_name() {
+        let calls = Call::all(&["log", "tmpab", "log", "db"].map(str::to_owned));
+        let found =
+            |call: usize, files: &[&str]| files.iter().copied().position(calls[call].clone().seeker());
+        assert_eq!(found(2, &["db", "log", "db", "log"]), Some(3));
+        assert_eq!(found(1, &["log", "tmpxy", "log"]), Some(1));
+        assert_eq!(found(1, &["log", "log", "db"]), None);
+    }
 
     #[test]
     fn files_that_differ_by_their_numbers_are_of_one_kind() {

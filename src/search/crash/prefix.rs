@@ -7,25 +7,38 @@
 //! completion, so only those are. Where values are unique, the first guess is mostly right.
 
 use std::collections::HashSet;
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use super::life::State;
+use super::life::{self, State};
 use super::state::{Judged, Verdict};
 use super::tester::{Stop, Tester};
 use crate::run::rig::Lived;
-use histories::history::{History, Op};
+use histories::history::{History, Op, Value};
+use loads::{Effect, Load, Step};
 
 /// A state for which the times cannot all be tried so soon is undecided.
 const WITHIN: Duration = Duration::from_secs(30);
 
 impl Tester<'_> {
-    /// `whole` has all that was acknowledged. If no prefix fits, the violation is that of the likeliest.
+    /// `whole` has all that was acknowledged. If no prefix fits, the violation is that of the likeliest, if any is.
     pub fn find_prefix(&self, whole: Judged, lived: &Lived, stop: Stop<'_>) -> Result<Judged, String> {
         if !matches!(&whole.recovered.verdict, Verdict::Failed(symptom) if !symptom.is_of_process) {
             return Ok(whole);
         }
-        let (began, mut likeliest) = (Instant::now(), None);
-        for cut_ns in cuts(&whole.history, whole.state.life.main_ns, whole.state.time()) {
+        let (began, mut likeliest, crash_ns) = (Instant::now(), None, whole.state.time());
+        let latest_ns = latest_shown(&whole.history, self.common.subject.workload.load.kind, crash_ns);
+        let ends = whole
+            .history
+            .ops
+            .iter()
+            .map(Op::end_ns)
+            .filter(|end_ns| (whole.state.life.main_ns..=crash_ns).contains(end_ns));
+        let mut cuts: Vec<u64> = ends.map(|end_ns| end_ns.saturating_sub(1)).collect();
+        cuts.sort_unstable_by_key(|cut_ns| {
+            (Some(*cut_ns) < latest_ns, cut_ns.abs_diff(latest_ns.unwrap_or(0)))
+        });
+        for cut_ns in cuts {
             let mut judged = self.judge(State { cut_ns: Some(cut_ns), ..whole.state.clone() }, lived)?;
             if !matches!(judged.recovered.verdict, Verdict::Failed(_)) {
                 return Ok(judged);
@@ -37,10 +50,13 @@ impl Tester<'_> {
             }
             likeliest.get_or_insert(judged);
         }
-        let mut judged = likeliest.unwrap_or(whole);
+        let (mut judged, which) = match likeliest.filter(|_| latest_ns.is_some()) {
+            Some(judged) => (judged, "the writes up to the latest that it shows"),
+            None => (whole, "all writes"),
+        };
         if let Verdict::Failed(symptom) = &mut judged.recovered.verdict {
             symptom.story = format!(
-                "No prefix of the writes explains what the node shows. With the likeliest: {}",
+                "No prefix of the writes explains what the node shows. With {which}: {}",
                 symptom.story
             );
         }
@@ -48,24 +64,39 @@ impl Tester<'_> {
     }
 }
 
-/// The times to try between the start of the load and the crash, the likeliest first.
-fn cuts(history: &History, main_ns: u64, crash_ns: u64) -> Vec<u64> {
+/// When the latest write before the crash began whose value is seen after it. The amounts of a counter tell nothing.
+fn latest_shown(history: &History, load: &Load, crash_ns: u64) -> Option<u64> {
     let (before, after): (Vec<&Op>, Vec<&Op>) = history.ops.iter().partition(|op| op.invoked_ns <= crash_ns);
-    let words = |text: String| -> Vec<String> {
-        text.split(|it: char| !it.is_alphanumeric()).map(str::to_owned).collect()
+    let of_key = |key: Option<Arc<str>>, value: &Value| -> Vec<_> {
+        let text = value.plain();
+        let words = text.split(|letter: char| !letter.is_alphanumeric()).filter(|word| !word.is_empty());
+        words.map(|word| (key.clone(), word.to_owned())).collect()
     };
-    let held = after
-        .iter()
-        .flat_map(|op| op.snapshot.iter().flat_map(|held| held.values().map(|it| it.value.plain())));
-    let shown: HashSet<String> =
-        after.iter().map(|op| op.output().plain()).chain(held).flat_map(words).collect();
-    let is_shown = |op: &&&Op| {
-        op.changes() && words(op.input().plain()).iter().any(|it| !it.is_empty() && shown.contains(it))
+    let in_steps = |steps: Vec<Step>| {
+        steps.into_iter().flat_map(|step| of_key(Some(step.key), &step.value)).collect::<Vec<_>>()
     };
-    let latest_ns = before.iter().rfind(is_shown).map_or(0, |op| op.invoked_ns);
-    let ends = before.iter().map(|op| op.end_ns()).filter(|end_ns| (main_ns..=crash_ns).contains(end_ns));
-    let mut cuts: Vec<u64> = ends.map(|end_ns| end_ns.saturating_sub(1)).collect();
-    cuts.sort_unstable_by_key(|cut_ns| (*cut_ns < latest_ns, cut_ns.abs_diff(latest_ns)));
-    cuts.dedup();
-    cuts
+    let mut shown = HashSet::new();
+    for op in after {
+        shown.extend(
+            op.snapshot
+                .iter()
+                .flat_map(|held| held.iter())
+                .flat_map(|(key, held)| of_key(Some(key.clone()), &held.value)),
+        );
+        shown.extend(of_key(op.key.clone(), op.output()));
+        shown.extend(
+            op.is_load().then(|| in_steps(load.spec(&op.f).steps(op.output()))).into_iter().flatten(),
+        );
+    }
+    let is_shown = |op: &&Op| {
+        let spec = load.spec(&op.f);
+        let written = match op.key {
+            Some(_) => {
+                of_key(op.key.clone(), &spec.written(op.input()).unwrap_or_else(|| op.input().clone()))
+            }
+            None => in_steps(spec.steps(op.input()).into_iter().filter(Step::writes).collect()),
+        };
+        spec.effect != Effect::Increases && written.iter().any(|it| shown.contains(it))
+    };
+    before.into_iter().filter(|op| life::changes(load, op)).rfind(is_shown).map(|op| op.invoked_ns)
 }

@@ -81,6 +81,8 @@ pub struct Progress {
     pub pursued: BTreeMap<String, Outcome>,
     /// How many rigs are at work, and so may add states.
     pub busy: usize,
+    /// How long all rigs together have spent on states that a whole load follows.
+    pub in_loads: Duration,
 }
 
 impl Progress {
@@ -132,6 +134,7 @@ pub fn resume(subject: &Subject, options: &Options, board: &Board) -> Result<Pro
         summary,
         pursued: BTreeMap::new(),
         busy: 0,
+        in_loads: Duration::ZERO,
     })
 }
 

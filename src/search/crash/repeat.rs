@@ -18,6 +18,7 @@ use super::{calls, commands, program};
 use crate::output::file;
 use crate::run::provision;
 use histories::history::{History, Op, Value};
+use loads::Load;
 use loads::register::READ;
 
 /// The most calls of one life in `calls.txt`.
@@ -61,7 +62,10 @@ impl Case<'_> {
             return fs::write(folder.join("output.txt"), commands::printed(self.state)).map(|()| folder);
         }
         if rig.shared().targets.library(0).is_some() {
-            fs::write(folder.join("requests.jsonl"), requests(rig, &self.requests(&self.read()?)))?;
+            fs::write(
+                folder.join("requests.jsonl"),
+                requests(rig, &self.requests(&self.read()?, tester.common.subject.workload.load.kind)),
+            )?;
         }
         fs::create_dir(folder.join("run"))?;
         rig.report(self.history, &folder.join("run"))?;
@@ -78,10 +82,11 @@ impl Case<'_> {
     }
 
     /// What to ask of the program after the crash: the operations of the proof if it has any then, and else all. Each comes once.
-    fn requests(self, history: &History) -> Vec<Op> {
+    fn requests(self, history: &History, load: &Load) -> Vec<Op> {
         let is_later = |op: &Op| op.invoked_ns > self.state.time() && op.is_load();
         let mut asked: Vec<Op> = self.proof(history).into_iter().filter(is_later).collect();
-        if asked.is_empty() {
+        // What a change returns depends on those before it.
+        if asked.is_empty() || asked.iter().any(|op| life::changes(load, op)) {
             let (earlier, later): (Vec<&Op>, Vec<&Op>) =
                 history.ops.iter().partition(|op| op.invoked_ns <= self.state.time());
             asked = as_reads(&later, &earlier.iter().filter_map(|op| op.key.clone()).collect());
@@ -89,7 +94,7 @@ impl Case<'_> {
         }
         let mut seen = HashSet::new();
         asked.retain(|op| {
-            op.changes() || seen.insert((Arc::clone(&op.f), op.key.clone(), op.input().clone()))
+            life::changes(load, op) || seen.insert((Arc::clone(&op.f), op.key.clone(), op.input().clone()))
         });
         asked
     }

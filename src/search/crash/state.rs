@@ -72,12 +72,7 @@ impl Tester<'_> {
         }
         let Judged { state, transcript, history, mut recovered } = judged;
         recovered.life = matches!(recovered.verdict, Verdict::Passed(_)).then(|| {
-            Arc::new(Life::new(
-                (Origin::Recovery(state), lived),
-                transcript,
-                &history,
-                subject.workload.cluster.file_system,
-            ))
+            Arc::new(Life::new((Origin::Recovery(state), lived), transcript, &history, &subject.workload))
         });
         Ok(recovered)
     }

@@ -1,6 +1,6 @@
 //! The workload of a search for crashes.
 
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use super::commands::{self, Commands};
@@ -92,7 +92,7 @@ impl Subject {
             commands: None,
             duration: given.load.duration,
             skips_start,
-            hash: hash(&plain.to_string()),
+            hash: hash(&plain.to_string(), &paths_in(&plain.settings.clone().into())),
         }
     }
 
@@ -100,7 +100,7 @@ impl Subject {
     pub fn of_commands(given: &Workload, commands: Commands) -> Self {
         let mut subject = Self::of(given);
         subject.workload.checks.clear();
-        let hash = hash(&format!("{} {commands:?}", subject.hash));
+        let hash = hash(&format!("{} {commands:?}", subject.hash), &commands.scripts);
         Self { commands: Some(commands), skips_start: None, hash, ..subject }
     }
 
@@ -127,12 +127,26 @@ fn says_synced(workload: &Workload) -> bool {
     settings.get("cluster").and_then(|cluster| cluster.get("sync-setup")?.as_bool()) == Some(true)
 }
 
-/// Of a workload's text, and of the size and time of each file that it names.
-fn hash(text: &str) -> u64 {
-    let paths = text.split([' ', '"', '\'', '=']).filter(|word| word.starts_with('/'));
-    let files = paths.filter_map(|path| std::fs::metadata(path).ok()).filter(|about| about.is_file());
+/// Of `text`, and of the size and time of each of these files.
+fn hash(text: &str, paths: &[PathBuf]) -> u64 {
+    let files = paths.iter().filter_map(|path| std::fs::metadata(path).ok()).filter(|about| about.is_file());
     id(&format!(
         "{MODEL} {text} {:?}",
         files.map(|about| (about.len(), about.modified().ok())).collect::<Vec<_>>()
     ))
+}
+
+/// The whole paths among a workload's values and the words of its commands.
+fn paths_in(value: &toml::Value) -> Vec<PathBuf> {
+    match value {
+        toml::Value::String(text) => {
+            let parts = text.split([' ', '"', '\'', '=']).map(str::to_owned);
+            let words =
+                shell_words::split(text).unwrap_or_default().into_iter().chain(parts).chain([text.clone()]);
+            words.map(PathBuf::from).filter(|path| path.is_absolute()).collect()
+        }
+        toml::Value::Array(items) => items.iter().flat_map(paths_in).collect(),
+        toml::Value::Table(table) => table.values().flat_map(paths_in).collect(),
+        _ => Vec::new(),
+    }
 }

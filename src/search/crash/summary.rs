@@ -53,11 +53,13 @@ impl Finding {
     pub fn is_like(&self, other: &Finding) -> bool {
         // A recovery may be a first start again, and goes on to take a write.
         let is_later = |finding: &Finding| matches!(finding.stage, Stage::Recovery | Stage::NewWrite);
+        let has_said_the_same =
+            [self, other].iter().all(|it| !it.error.is_empty() && it.stage != Stage::FirstStart);
         (self.kind == other.kind || self.also.contains(&other.kind) || other.also.contains(&self.kind))
             // One that was stored without an error may be any.
             && (self.error == other.error || self.error.is_empty() || other.error.is_empty())
             && self.files == other.files
-            && (self.stage == other.stage || is_later(self) || is_later(other))
+            && (self.stage == other.stage || is_later(self) || is_later(other) || has_said_the_same)
     }
 
     pub fn cause(&self) -> String {

@@ -1,5 +1,6 @@
 //! How a state has failed, and what tells that from other failures.
 
+use std::ops::Range;
 use std::sync::LazyLock;
 
 use regex::Regex;
@@ -10,7 +11,7 @@ use histories::history::printed::{is_frame, last_panic};
 use reports::results::Results;
 
 /// How many of the last lines of a log may have the error, and how many letters of it count.
-const LAST_LINES: usize = 6;
+const LAST_LINES: usize = 12;
 const LETTERS: usize = 160;
 
 fn pattern(text: &str) -> Regex {
@@ -65,12 +66,16 @@ impl Symptom {
     }
 }
 
-/// The line of a log that names its error, with `*` for all that may differ the next time.
+/// The lines of a log that name its error: a panic, the last that sounds like one, or else the last.
+pub fn error_lines(log: &[String]) -> Range<usize> {
+    let lines = (0..log.len()).rev().filter(|at| !is_frame(&log[*at])).take(LAST_LINES);
+    let line = lines.clone().find(|at| ALARMING.is_match(&log[*at])).or_else(|| lines.clone().next());
+    last_panic(log).or(line.map(|at| at..at + 1)).unwrap_or_default()
+}
+
+/// Those lines, with `*` for all that may differ the next time.
 pub fn gist(log: &[String]) -> String {
-    let lines = log.iter().rev().filter(|line| !is_frame(line)).take(LAST_LINES);
-    let line = lines.clone().find(|line| ALARMING.is_match(line)).or_else(|| lines.clone().next());
-    let text =
-        last_panic(log).map_or_else(|| line.cloned().unwrap_or_default(), |lines| log[lines].join(" "));
+    let text = log[error_lines(log)].join(" ");
     let masked = VARYING.replace_all(&text, "*");
     let mut words: Vec<&str> = masked.split_whitespace().collect();
     words.dedup();

@@ -8,7 +8,7 @@ use parking_lot::RwLock;
 use tracer::record::{Files, Moment};
 
 use super::commands::Prepared;
-use super::life::{self, Life, Origin};
+use super::life::{self, Injection, Life, Origin};
 use super::places::Home;
 use super::subject::Subject;
 use super::symptom::Symptom;
@@ -61,13 +61,10 @@ impl<'a> Tester<'a> {
         mut watch: Watch,
         stop: Stop<'_>,
     ) -> Result<(Life, Option<String>), String> {
-        if let Origin::Error(wanted) = origin.clone() {
-            let (home, mut earlier) = (self.home(), 0);
-            watch.fails = Box::new(move |failure, path: &Path| {
-                let matches = failure == wanted.failure && home.kind_of_file(path) == wanted.file;
-                earlier += u64::from(matches);
-                matches && earlier == wanted.number + 1
-            });
+        if let Origin::Error(Injection { failure: wanted, call }) = origin.clone() {
+            let (home, mut is_it) = (self.home(), call.seeker());
+            watch.fails =
+                Box::new(move |failure, path: &Path| failure == wanted && is_it(&home.kind_of_file(path)));
         }
         let Common { subject, time, .. } = *self.common;
         if let Some(commands) = &subject.commands {
@@ -84,10 +81,7 @@ impl<'a> Tester<'a> {
         }
         let (history, unready) =
             (life::read(&transcript.text())?.history, lived.unready.as_ref().map(rig::told));
-        Ok((
-            Life::new((origin, lived), (transcript, epoch), &history, subject.workload.cluster.file_system),
-            unready,
-        ))
+        Ok((Life::new((origin, lived), (transcript, epoch), &history, &subject.workload), unready))
     }
 
     /// A node that fails without any crash would fail in every state, and the crash would be blamed.
@@ -98,11 +92,7 @@ impl<'a> Tester<'a> {
                 "the node fails without any crash, as `harness run` shows ({kind}): {story}"
             ));
         }
-        let changes = record
-            .history
-            .ops
-            .iter()
-            .filter(|op| op.is_load() && record.load.spec(&op.f).changes(op.input()));
+        let changes = record.history.ops.iter().filter(|op| life::changes(record.load, op));
         match (changes.clone().any(|op| op.is_ok()), changes.filter_map(|op| op.error.as_deref()).next()) {
             (true, _) => Ok(()),
             (false, Some(error)) => {

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use tracer::record::Pattern;
 
@@ -23,6 +23,8 @@ use reports::style::clean;
 
 /// Whole loads after a recovery take at most this part of the time, while there are other states.
 const LOAD_SHARE: u32 = 6;
+/// So many points after a call that fails are tried, and the last.
+const AFTER_FAILURE: usize = 6;
 /// How often a worker without a state looks whether the others have added one.
 const POLL: Duration = Duration::from_millis(20);
 
@@ -51,9 +53,12 @@ impl Worker<'_> {
     pub fn step(&mut self) -> bool {
         let search = self.search;
         let mut progress = search.progress();
-        let has_time =
-            |loads| self.tester.common.time * loads * LOAD_SHARE <= search.began.elapsed() * self.count;
+        let (began, time) = (Instant::now(), self.tester.common.time);
+        let has_time = progress.in_loads * LOAD_SHARE <= search.began.elapsed() * self.count;
         let Some(task) = progress.frontier.next(has_time) else { return false };
+        // The others must know of it before it ends.
+        let is_load = matches!(task, Task::State(Candidate { course: Course::Load, .. }));
+        progress.in_loads += time * u32::from(is_load);
         progress.busy += 1;
         drop(progress);
         let done = match task {
@@ -62,6 +67,7 @@ impl Worker<'_> {
         };
         let mut progress = search.progress();
         progress.busy -= 1;
+        progress.in_loads += began.elapsed().saturating_sub(time) * u32::from(is_load);
         if let Err(problem) = done {
             progress.summary.problem.get_or_insert(problem);
             search.has_ended.store(true, Ordering::Relaxed);
@@ -98,12 +104,10 @@ impl Worker<'_> {
         }
         let acknowledged = match life.output {
             Some(_) => commands::printed(&state).len(),
-            None => life::read(&state.before().text())?
-                .history
-                .ops
-                .iter()
-                .filter(|op| op.is_ok() && op.changes())
-                .count(),
+            None => {
+                let record = life::read(&state.before().text())?;
+                record.history.ops.iter().filter(|op| op.is_ok() && life::changes(record.load, op)).count()
+            }
         };
         if self.search.progress().frontier.is_new(files, acknowledged) {
             let ids = Vec::from_iter(after.into_iter().chain([id]));
@@ -128,12 +132,13 @@ impl Worker<'_> {
             // This run has not come so far.
             return Ok(());
         };
-        // What was acknowledged in spite of the failure is at risk until the next sync, or the one after a retry, or for good.
+        // What was acknowledged in spite of the failure is at risk for a few calls, or for good.
         let next = points.partition_point(|point| point.steps <= failed);
-        let mut states: Vec<State> = BTreeSet::from([next, next + 1, life.last_point()])
-            .into_iter()
-            .filter_map(|point| least_at(&life, point))
-            .collect();
+        let chosen: BTreeSet<usize> = (next..next + AFTER_FAILURE).chain([life.last_point()]).collect();
+        let mut states: Vec<State> =
+            chosen.into_iter().rev().filter_map(|point| least_at(&life, point)).collect();
+        states.dedup_by_key(|state| state.crash().files(&state.lost).fingerprint());
+        states.reverse();
         let all = State::new(&life, life.last_point(), Pattern::All);
         states.extend(states.last().is_some_and(|last| !last.lost.is_empty()).then_some(all));
         for state in states {

@@ -410,9 +410,11 @@ mod tests {
     #[test]
     fn output_of_concurrent_threads_is_separated() {
         let text = "transport = \"stdio\"\nprompt = '^\\w+> '\ndeliver = '^\\[\\w\\] (?P<value>.*)$'\n[broadcast]\nline = \"{{ value }}\"\n";
+        let padded: String = "m3.".chars().chain(loads::padding("m3.")).take(5).collect();
+        let first = format!("[B] m1\x1b[0myou> \n[B] m2[C] {padded}\n\n[B] m4you> [C] m5 sent m6\n\n");
         let output: [&[u8]; 4] = [
             // A message followed by a prompt, another delivery, both, or other text before its line end.
-            b"[B] m1\x1b[0myou> \n[B] m2[C] m3.xx\n\n[B] m4you> [C] m5 sent m6\n\n",
+            first.as_bytes(),
             // A colour that ends after the message, and an erased line.
             b"\x1b[96m[B] m20\x1b[0mpop from empty list\n",
             b"you> Error: [B] x\r\x1b[K\x1b[96m[B] m21\n\r\x1b[2K[B] m22\r\x1b[Kyou> \n",
@@ -421,6 +423,6 @@ mod tests {
         ];
         let history = history_of(text, &output);
         let said: Vec<String> = history.deliveries.iter().map(|seen| seen.entry.value.plain()).collect();
-        assert_eq!(said, ["m1", "m2", "m3.xx", "m4", "m5", "m20", "m21", "m22", "m7m8", "m9.xy", "hello m1"]);
+        assert_eq!(said, ["m1", "m2", &padded, "m4", "m5", "m20", "m21", "m22", "m7m8", "m9.xy", "hello m1"]);
     }
 }

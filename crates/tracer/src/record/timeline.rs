@@ -10,7 +10,7 @@
 //!   fdatasync, new names of the file do not count.
 //! - Data in a new block, or beyond the old size, needs the journal up to its write, and what was appended before it.
 //! - A rename over another file comes after the size of the renamed one (`auto_da_alloc`), but not after its data, which the
-//!   kernel has only begun to write.
+//!   kernel has only begun to write. That has arrived a few commits later.
 //!
 //! On POSIX, a change of a name needs only earlier changes of the same name or object, and a sync of a folder covers only its own.
 
@@ -27,6 +27,10 @@ pub type Piece = (usize, usize);
 
 /// An append has two such pieces, as ext4 records at once that a file has filled its last block, and the rest only later.
 pub(super) const NOT_DATA: usize = 2;
+
+/// With this commit, counted from that of a rename over a file, the data that was flushed for it counts as durable. A real ext4
+/// often lacks it after the first.
+const FLUSHED_BY: u32 = 3;
 
 /// The sizes to which the first pieces of a write let a file of `size` grow.
 pub(super) fn growth(range: &Range<u64>, size: u64) -> [Option<u64>; NOT_DATA] {
@@ -45,6 +49,7 @@ pub(super) struct Rule {
     synced_by: Option<usize>,
     /// Whether it is data that needs no new block, and changes no size.
     pub is_in_place: bool,
+    is_in_new_block: bool,
 }
 
 /// A record, as one kind of file system would have stored it.
@@ -72,6 +77,7 @@ impl Timeline {
                 .collect(),
             old: recording.initial.names.values().flatten().copied().collect(),
             metadata: Vec::new(),
+            flushing: Vec::new(),
         };
         (0..recording.steps.len()).for_each(|step| cache.take(step));
         cache.timeline
@@ -86,13 +92,17 @@ impl Timeline {
         self.rule(piece).is_none_or(|rule| rule.synced_by.is_some_and(|sync| sync < steps))
     }
 
-    fn make_durable(&mut self, mut pieces: Vec<Piece>, by: usize) {
+    /// Returns whether that takes a commit of the journal.
+    fn make_durable(&mut self, mut pieces: Vec<Piece>, by: usize) -> bool {
+        let mut commits = false;
         while let Some((step, number)) = pieces.pop() {
             if let Some(rule) = self.rules[step][number].as_mut().filter(|rule| rule.synced_by.is_none()) {
                 rule.synced_by = Some(by);
                 pieces.extend(&rule.needs);
+                commits |= number < NOT_DATA;
             }
         }
+        commits
     }
 }
 
@@ -132,6 +142,8 @@ struct Cache<'a> {
     old: HashSet<Id>,
     /// The changes of names and sizes that no sync of everything has covered. On ext4 it is the journal.
     metadata: Vec<Piece>,
+    /// Renames over a file, each with the data that it has begun to write, and the number of commits since its own.
+    flushing: Vec<(Piece, Vec<Piece>, u32)>,
 }
 
 impl Cache<'_> {
@@ -205,8 +217,8 @@ impl Cache<'_> {
         for (number, sector) in (NOT_DATA..).zip(sectors) {
             let (piece, Range { start, end }) = ((step, number), sector.range());
             let block = *object.blocks.entry(start / PAGE).or_insert(Some(piece));
-            let is_in_place =
-                end <= size && block.is_none_or(|first| first != piece && !self.is_pending(first));
+            let is_in_new_block = block.is_some_and(|first| first == piece || self.is_pending(first));
+            let is_in_place = end <= size && !is_in_new_block;
             let last = object.sectors.entry(start / SECTOR).or_default();
             let (overwrite, other) = (last[1], last[0]);
             last[usize::from(is_in_place)] = Some(piece);
@@ -222,7 +234,13 @@ impl Cache<'_> {
                     other.into_iter().chain(resized).chain(journal).chain(reached.map(|at| (step, at))),
                 );
             }
-            self.timeline.rules[step].push(Some(Rule { needs, follows, synced_by: None, is_in_place }));
+            self.timeline.rules[step].push(Some(Rule {
+                needs,
+                follows,
+                synced_by: None,
+                is_in_place,
+                is_in_new_block,
+            }));
             object.appended.extend((end > size).then_some((start, piece)));
             object.dirty.entry(start / PAGE).or_default().push(piece);
         }
@@ -273,7 +291,13 @@ impl Cache<'_> {
                 before.is_some() && before != *object && names.iter().any(|it| it.object.is_none());
             if let Some(moved) = object.filter(|_| is_replacement) {
                 self.timeline.replacements.push((step, moved));
-                needs.extend(std::mem::take(&mut self.object(moved).grown).into_iter().filter(|_| is_ext4));
+                if is_ext4 {
+                    needs.append(&mut self.object(moved).grown);
+                    let mut data: Vec<Piece> = self.object(moved).dirty.values().flatten().copied().collect();
+                    // ext4 flushes a file only for the sake of its new blocks.
+                    data.retain(|it| self.timeline.rule(*it).is_some_and(|rule| rule.is_in_new_block));
+                    self.flushing.push((piece, data, 0));
+                }
             }
         }
         needs.retain(|needed| *needed != piece);
@@ -308,7 +332,15 @@ impl Cache<'_> {
             }
             _ => pieces.extend(self.metadata.drain(..self.metadata.partition_point(|piece| piece.0 < began))),
         }
-        self.timeline.make_durable(pieces, by);
+        if self.timeline.make_durable(pieces, by) {
+            for (rename, data, commits) in &mut self.flushing {
+                *commits += u32::from(self.timeline.is_durable(*rename, usize::MAX));
+                if *commits == FLUSHED_BY {
+                    self.timeline.make_durable(std::mem::take(data), by);
+                }
+            }
+            self.flushing.retain(|(_, data, _)| !data.is_empty());
+        }
     }
 }
 

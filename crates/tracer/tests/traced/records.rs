@@ -411,6 +411,16 @@ fn a_rename_over_a_file_can_overtake_the_data_but_on_ext4_not_the_size() {
     });
     assert_eq!(ext4, ["a=_1", "a=n1", "a=o1", "a=o1 new=", "a=o1 new=n1"]);
     assert_eq!(posix[0], "a=");
+    let after = |commits: usize| {
+        let [ext4, _] = outcomes(None, |puppet| {
+            stored(puppet, "a", "o");
+            puppet.write(puppet.open("new", 0), "n");
+            puppet.call(libc::SYS_rename, "'new 'a");
+            (0..commits).for_each(|number| _ = puppet.store(&format!("other{number}"), "o"));
+        });
+        ext4.len()
+    };
+    assert_eq!((after(2), after(3)), (2, 1));
 }
 
 #[test]
@@ -489,6 +499,16 @@ fn syncs_renames_and_truncations_are_points() {
     puppet.open("b", O_TRUNC);
     let moments: Vec<Moment> = end(&node).points.iter().map(|point| point.moment).collect();
     assert_eq!(moments, [Moment::Sync, Moment::Rename, Moment::Truncation, Moment::End]);
+}
+
+#[test]
+fn a_file_that_is_emptied_through_a_link_is_whole_at_the_point_before() {
+    let node = Node::new(DISK);
+    fs::write(node.path("data"), "oo").unwrap();
+    std::os::unix::fs::symlink("data", node.path("link")).unwrap();
+    begin(&node, Files::default(), None).open("link", O_TRUNC);
+    let recording = end(&node);
+    assert_eq!(Vec::from_iter(states(&node, &recording, 0, Ext4).iter().map(shown)), ["data=o2"]);
 }
 
 #[test]

@@ -11,9 +11,6 @@ use super::journal::{Change, Victim};
 use super::view::{Inode, Medium, Place, View, hold, own_link, pin};
 use crate::linux::tracee::Tid;
 
-/// A longer chain of symbolic links is not followed.
-const MAX_LINKS: usize = 8;
-
 pub(super) enum Intent {
     /// It leaves the disk alone, or will fail.
     Nothing,
@@ -57,16 +54,9 @@ pub(super) fn intent(view: &View, tid: Tid, call: NameCall) -> Intent {
         Some((place, about))
     };
     let find_target = |name: Name| {
-        let mut found: Found = find(name)?;
-        for _ in 0..MAX_LINKS {
-            if !found.1.as_ref().is_some_and(Metadata::is_symlink) {
-                break;
-            }
-            let place = view.follow(tid, &found.0)?;
-            let about = place.look().ok()?;
-            found = (place, about);
-        }
-        Some(found)
+        let place = view.target(tid, name)?;
+        let about = place.look().ok()?;
+        Some((place, about))
     };
     match call {
         NameCall::Open { name, flags } => {

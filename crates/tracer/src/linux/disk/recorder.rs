@@ -379,7 +379,7 @@ impl Recorder {
         if let Err(error) = self.mirror.take_in(folder) {
             self.error.get_or_insert(error);
         }
-        self.mirror.push("sync", Path::new("/"), Effect::sync(Scope::All));
+        self.mirror.push("sync", Path::new(""), Effect::sync(Scope::All));
     }
 
     pub(in crate::linux) fn recording(&self) -> &Recording {

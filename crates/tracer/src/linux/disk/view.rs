@@ -183,10 +183,24 @@ impl View {
     }
 
     /// Where the symbolic link at `place` leads next, if both are on the disk.
-    pub(super) fn follow(&self, tid: Tid, place: &Place) -> Option<Place> {
+    fn follow(&self, tid: Tid, place: &Place) -> Option<Place> {
         let target = place.path.parent()?.join(fs::read_link(place.reach()).ok()?);
         let next = self.place_from(tid, libc::AT_FDCWD, target.as_os_str().as_bytes())?;
         (place.medium == Medium::Disk && next.medium == Medium::Disk).then_some(next)
+    }
+
+    /// The place to which a name leads, through symbolic links.
+    pub(super) fn target(&self, tid: Tid, name: Name) -> Option<Place> {
+        /// A longer chain is not followed.
+        const MAX_LINKS: usize = 8;
+        let mut place = self.place(tid, name)?;
+        for _ in 0..MAX_LINKS {
+            if !place.look().ok()?.is_some_and(|about| about.is_symlink()) {
+                break;
+            }
+            place = self.follow(tid, &place)?;
+        }
+        Some(place)
     }
 
     fn place_from(&self, tid: Tid, start: c_int, whole: &[u8]) -> Option<Place> {

@@ -19,6 +19,7 @@ impl Recorder {
         let place = |name: Name| self.view.place(tid, name);
         let on_disk =
             |place: Place| Some(place.path).filter(|path| place.medium == Medium::Disk && !is_cache(path));
+        let target = |name: Name| self.view.target(tid, name);
         let mut linked = None;
         let (found, creates, size) = match call {
             NameCall::Rename { from, to, flags } => {
@@ -31,11 +32,11 @@ impl Recorder {
                 return self.rename(name, on_disk(from), on_disk(to), flags & libc::RENAME_EXCHANGE != 0);
             }
             NameCall::Open { name, flags } => {
-                let Some(found) = name.and_then(place) else { return Ok(Some(Afterwards::Open)) };
+                let Some(found) = name.and_then(target) else { return Ok(Some(Afterwards::Open)) };
                 (found, flags & libc::O_CREAT != 0, (flags & libc::O_TRUNC != 0).then_some(0))
             }
             NameCall::Truncate { name, size } => {
-                let Some(found) = place(name) else { return Ok(Some(Afterwards::Unknown)) };
+                let Some(found) = target(name) else { return Ok(Some(Afterwards::Unknown)) };
                 (found, false, Some(size))
             }
             NameCall::MakeFolder(name) | NameCall::MakeOther(name) => {

@@ -1,0 +1,99 @@
+"""Random combinations of the features of `harness crash`, against an engine with and without flaws."""
+
+import argparse
+import json
+import os
+import random
+import shlex
+import subprocess
+import sys
+import tempfile
+from concurrent.futures import ThreadPoolExecutor
+from pathlib import Path
+
+from sweep import seeds
+
+HERE = Path(__file__).resolve().parent
+# Each load has its own keys of [load], and its check.
+LOADS = {
+    "register": ('mix = { write = 5, read = 1, cas = 1, delete = 1 }\nonce = 0.5\nvalue-size = "700B"', "linearizability"),
+    "set": ("mix = { add = 4, read = 1 }", "set"),
+    "counter": ("mix = { add = 4, read = 1 }", "counter"),
+    "queue": ("mix = { enqueue = 4, dequeue = 1 }", "queue"),
+    "txn": ("", "strict-serializable"),
+}
+# Each flaw has what a search needs in order to find it.
+FLAWS: dict[str, dict[str, object]] = {
+    "unsynced-log": {"contract": "synced"},
+    "unsynced-snapshot": {"contract": "synced"},
+    "unsynced-folder": {"contract": "synced", "model": "posix"},
+    "ignores-rename": {"contract": "synced", "errors": True},
+    "second-load": {"contract": "synced"},
+    "shutdown": {"contract": "synced"},
+    "refuses-torn": {"load": "register", "model": "posix"},
+    "skips-gaps": {"contract": "prefix", "load": "register", "model": "posix"},
+}
+
+
+def perform(binary: str, seed: int) -> bool:
+    draw = random.Random(seed)
+    flaw = draw.choice(list(FLAWS)) if seed % 2 else "none"
+    plan: dict[str, object] = {
+        "load": draw.choice(list(LOADS)),
+        "contract": draw.choice(["synced", "synced", "prefix"]),
+        "model": draw.choice(["ext4", "posix"]),
+        "errors": draw.random() < 0.3,
+        "server": draw.random() < 0.3,
+        "clients": draw.choice([1, 1, 3]),
+        **FLAWS.get(flaw, {}),
+    }
+    load, check = LOADS[str(plan["load"])]
+    python = [sys.executable, "-S", "-B"]
+    node = shlex.join([*python, str(HERE / "engine.py"), str(plan["contract"]), flaw]) + (" {{ port }}" if plan["server"] else "")
+    driver = shlex.join([*python, str(HERE / "engine_client.py")])
+    workload = f"""
+        [cluster]
+        nodes = ["A"]
+        command = {json.dumps(node)}
+        env = {{ LOAD = "{plan["load"]}" }}
+        file-system = "{plan["model"]}"
+        may-lose-tail = {json.dumps(plan["contract"] == "prefix")}
+        [client]
+        {f"command = {json.dumps(driver)}" if plan["server"] else 'protocol = "json-lines"'}
+        timeout = "30s"
+        [load]
+        kind = "{plan["load"]}"
+        clients = {plan["clients"]}
+        keys = 2
+        rate = 30
+        duration = "600ms"
+        {load}
+        [settle]
+        within = "1s"
+        [checks]
+        {check} = "required"
+    """
+    with tempfile.TemporaryDirectory(prefix="sweep-") as folder:
+        Path(folder, "engine.toml").write_text(workload)
+        flags = ["--for=10s" if flaw == "none" else "--for=3m", *(["--errors"] if plan["errors"] else [])]
+        command = [binary, "crash", "engine.toml", f"--seed={seed}", "--jobs=1", "--fail-fast", "--quiet", *flags]
+        ended = subprocess.run(command, cwd=folder, capture_output=True, text=True, check=False)
+    # A busy machine may leave a right engine too little time for a verdict.
+    is_late = ended.returncode == 3 and "not every state" not in ended.stdout
+    is_right = ended.returncode == 1 if flaw != "none" else ended.returncode == 0 or is_late
+    report = "" if is_right else f"\n{workload}\n{ended.stdout}{ended.stderr}"
+    print(f"{'ok   ' if is_right else 'WRONG'} seed {seed}, flaw {flaw}, exit code {ended.returncode}: {plan}{report}", flush=True)
+    return is_right
+
+
+def main() -> int:
+    parser = argparse.ArgumentParser(prog=".ci/sweep crash", description=__doc__)
+    parser.add_argument("--binary", default="target/release/harness", help="the harness (default: %(default)s)")
+    parser.add_argument("--seeds", type=seeds, default="1..16", metavar="FROM..TO", help="both included (default: %(default)s)")
+    args = parser.parse_args()
+    with ThreadPoolExecutor(len(os.sched_getaffinity(0))) as pool:
+        return int(not all(list(pool.map(lambda seed: perform(os.path.abspath(args.binary), seed), args.seeds))))
+
+
+if __name__ == "__main__":
+    sys.exit(main())

@@ -111,7 +111,7 @@ cases!(a_wrong_node {
         ":",
         r#"echo "$(cat $key 2>&-)$value," > new && sync new && { mv new $key || :; } && sync ."#,
         &["--errors"],
-        ["lost", "after a rename to k1 has failed with EIO", "none"],
+        ["lost", "after a rename to * has failed with EIO", "none"],
     ),
     that_syncs_an_unchanged_file_after_its_rename => finds(
         "touch lock; sync .",
@@ -130,19 +130,6 @@ cases!(a_wrong_node {
         REPLACES,
         &[],
         ["lost", "during a clean shutdown", "ext4"],
-    ),
-    that_has_no_file_for_a_moment_of_its_shutdown => finds(
-        "trap 'all=$(cat k1); rm k1; sync .; echo $all > new; sync new; mv new k1; sync .' EXIT; sync .",
-        REPLACES,
-        &[],
-        ["lost", "during a clean shutdown", "none"],
-    ),
-    // It takes a mark for proof that the file is synced, and sets that mark when it starts.
-    that_trusts_what_a_kill_has_left_in_the_cache => finds(
-        "[ -e checked ] && [ ! -s new ] && [ -e new ] && [ ! -e k1 ] && exit 1; [ -s new ] && [ ! -e k1 ] && { touch checked; sync .; }",
-        REPLACES,
-        &[],
-        ["does-not-start", "under the load, and a power loss during the recovery", "ext4"],
     ),
     that_keeps_its_data_elsewhere_and_unsynced => finds(
         "mkdir -p /tmp/crash-points; cd /tmp/crash-points; sync /tmp",
@@ -178,6 +165,21 @@ fn a_finding_in_the_first_start_repeats_without_the_harness() {
     let finding = first_finding(&lab, &["--set=cluster.sync-setup=true"]);
     assert_eq!(finding["stage"], "load");
     assert!(repeated(&lab, &finding).contains(r#""type":"ok","value":["#));
+}
+
+#[test]
+fn a_state_with_the_files_of_the_first_start_is_tried_again_once_something_is_acknowledged() {
+    let before = "trap 'all=$(cat k1); rm k1; ln -s $all k1; sync .' EXIT; sync .; [ -L k1 ] && { readlink k1 > new; sync new; mv new k1; }";
+    assert_eq!(first_finding(&lab(before, REPLACES), &[])["stage"], "shutdown");
+}
+
+#[test]
+fn a_node_that_trusts_what_a_kill_has_left_in_the_cache_fails_in_the_next_power_loss() {
+    // It completes its first write without syncing the file.
+    let before =
+        "[ ! -e k1 ] && grep -qs , new && mv new k1 && sync .; [ ! -e k1 ] || grep -q , k1 || exit 1";
+    let finding = first_finding(&lab(before, REPLACES), &[]);
+    assert!(finding["begins_with_kill"] == true && finding["kind"] == "does-not-start", "{finding:#}");
 }
 
 #[test]
@@ -245,7 +247,7 @@ fn a_plain_command_is_judged_by_its_check_and_by_what_it_had_printed() {
         (&format!("{safe} && sync f && echo done"), DURABLE, &[], 0),
         (&format!("{safe} && sync f && echo done"), DURABLE, &["--set=cluster.file-system=posix"], 1),
         (&format!("echo begun > /dev/stdout; {safe} && sync . && echo done > /dev/stdout"), DURABLE, &[], 0),
-        (&format!("{safe}; sleep 60 &"), EITHER, &[], 3),
+        ("(sleep 0.2; echo new > f) &", EITHER, &[], 1),
         (safe, "true", &[], 3),
         ("cat f", EITHER, &[], 3),
         (safe, "grep -q new f", &[], 2),

@@ -25,7 +25,6 @@ pub struct Ran {
     /// The last lines of its output.
     pub log: Vec<String>,
     pub took: Duration,
-    pub has_left_processes: bool,
 }
 
 impl AsRef<Lived> for Ran {
@@ -51,8 +50,7 @@ impl Rig<'_> {
         }
         let took = began.elapsed();
         let lived = self.end(offset, self.plan(), end.is_some(), None)?;
-        let has_left_processes = end.as_ref().is_some_and(|end| end.left_behind > 0);
         let (status, log) = end.map_or((None, Vec::new()), |end| (Some(end.status), end.exit.log));
-        Ok(Ran { lived, status, log, took, has_left_processes })
+        Ok(Ran { lived, status, log, took })
     }
 }

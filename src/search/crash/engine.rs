@@ -8,12 +8,13 @@ use std::time::{Duration, Instant};
 
 use parking_lot::{Mutex, RwLock};
 
-use super::commands::{self, Obstacle};
+use super::commands;
 use super::frontier::{Frontier, spots};
 use super::journal::{Line, Outcome};
 use super::life::{Injection, Life, Origin};
 use super::places::{Call, Home};
 use super::progress::{Options, Progress, Search, resume};
+use super::shell::Obstacle;
 use super::subject::Subject;
 use super::summary::Summary;
 use super::tester::{Common, Tester};
@@ -167,7 +168,7 @@ impl Search<'_> {
         let (run, failure) =
             tester.record(Origin::Load, Watch { fails: Box::new(count), ..Watch::default() }, stop)?;
         let run = Arc::new(run);
-        let mut blindness = match (commands, failure) {
+        let blindness = match (commands, failure) {
             (Some(_), Some(why)) => return Err(Obstacle::Usage(why)),
             (None, Some(why)) => return Err(Obstacle::Broken(why)),
             (Some(commands), None) => tester.try_check(commands, &run, stop)?,
@@ -181,10 +182,6 @@ impl Search<'_> {
                 format!("the load after its first {} s, which a longer --for records", time.as_secs())
             }),
         });
-        if run.output.as_ref().is_some_and(|output| output.is_unfinished) {
-            let why = "--run has ended before processes that it had started, which were then killed; let it `wait` for them";
-            blindness.get_or_insert(why.to_owned());
-        }
         let is_bank = commands.is_none() && *self.subject.workload.load.kind == loads::BANK;
         left_out.extend(
             is_bank

@@ -226,6 +226,11 @@ impl State {
         self.life.stage(self.point)
     }
 
+    /// What a plain command has printed until the crash.
+    pub fn printed(&self) -> &[u8] {
+        self.life.output.as_ref().map_or(&[], |output| &output.bytes[..output.lengths[self.point]])
+    }
+
     pub fn before(&self) -> Transcript {
         let all = self.life.transcript.until(self.time());
         match self.cut_ns {

@@ -6,7 +6,6 @@
 //! the harness is not its cause, and `repeat` writes it down. With `commands`, a command takes the place of the load, and another
 //! that of the recovery and the checks.
 
-mod anchor;
 mod calls;
 mod cluster;
 mod commands;
@@ -22,6 +21,7 @@ mod program;
 mod progress;
 mod repeat;
 mod script;
+mod shell;
 mod state;
 mod subject;
 mod summary;

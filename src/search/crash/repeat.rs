@@ -14,7 +14,7 @@ use super::places::Home;
 use super::script::{requests, script};
 use super::summary::Finding;
 use super::tester::Tester;
-use super::{calls, commands, program};
+use super::{calls, program};
 use crate::output::file;
 use crate::run::provision;
 use histories::history::{History, Op, Value};
@@ -59,7 +59,7 @@ impl Case<'_> {
         fs::write(folder.join("repeat.sh"), script(tester, &files, &copies))?;
         fs::write(folder.join("calls.txt"), calls::lines(self.state, &home, MAX_CALLS).join("\n") + "\n")?;
         if commands.is_some() {
-            return fs::write(folder.join("output.txt"), commands::printed(self.state)).map(|()| folder);
+            return fs::write(folder.join("output.txt"), self.state.printed()).map(|()| folder);
         }
         if rig.shared().targets.library(0).is_some() {
             fs::write(

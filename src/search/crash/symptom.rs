@@ -15,7 +15,8 @@ const LAST_LINES: usize = 12;
 const LETTERS: usize = 160;
 
 fn pattern(text: &str) -> Regex {
-    Regex::new(text).expect("the pattern is fixed and valid")
+    // The patterns are fixed.
+    Regex::new(text).expect("a valid pattern")
 }
 
 /// A value of the load with its padding, also where a report has left out a part of it.

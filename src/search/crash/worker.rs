@@ -7,6 +7,7 @@ use std::time::{Duration, Instant};
 
 use tracer::record::Pattern;
 
+use super::calls;
 use super::finding::{Failed, Pursuit, key};
 use super::frontier::{Candidate, Task, spots};
 use super::journal::{Line, Outcome, Tried};
@@ -17,7 +18,6 @@ use super::repeat::Case;
 use super::state::{Manner, Recovered, Verdict};
 use super::summary::Finding;
 use super::tester::Tester;
-use super::{calls, commands};
 use crate::run::rig::Watch;
 use reports::style::clean;
 
@@ -103,7 +103,7 @@ impl Worker<'_> {
             ));
         }
         let acknowledged = match life.output {
-            Some(_) => commands::printed(&state).len(),
+            Some(_) => state.printed().len(),
             None => {
                 let record = life::read(&state.before().text())?;
                 record.history.ops.iter().filter(|op| op.is_ok() && life::changes(record.load, op)).count()

@@ -1,4 +1,4 @@
-//! Operations per second of a whole run through a client program in Python that does nothing:
+//! Operations per second of a whole run through a client program in Python that does nothing, and through a director:
 //! `cargo bench --bench programs -- [BINARY]`, by default with the binary that Cargo has built.
 //!
 //! The baseline is the same program, given one line at a time through a bare pipe. The best round counts, as other load on the
@@ -23,6 +23,13 @@ load    = { rate = 0, duration = "2s" }
 checks  = { availability = "reported" }
 "#;
 
+/// It answers the end of each operation with the next one.
+const DIRECTOR: &str = r#"import json, sys
+for event in map(json.loads, sys.stdin):
+    clients = range(event["clients"]) if event["type"] == "init" else [event["client"]] if "client" in event else []
+    print(json.dumps([{"client": client, "f": "read", "key": "k1"} for client in clients]), flush=True)
+"#;
+
 const ROUNDS: usize = 2;
 
 fn main() -> io::Result<()> {
@@ -43,6 +50,21 @@ fn main() -> io::Result<()> {
         let rate = best(&|| run(&binary, folder.path(), &sets))?;
         println!("{rate:>8.0} operations/s  {:>5.2}  {what}", rate / bare);
     }
+    std::fs::write(folder.path().join("director.py"), DIRECTOR)?;
+    let direct = [
+        "--unset=client.command",
+        "--set=client.protocol=lab2",
+        "--set=load.clients=12",
+        "--set=load.mix={read=1}",
+    ];
+    let directed =
+        [&direct[..], &["--set=director={command='python3 director.py', operations=true}"]].concat();
+    let [plain, directed] =
+        [&direct[..], &directed].map(|sets| Vec::from_iter(sets.iter().map(ToString::to_string)));
+    let (plain, directed) =
+        (best(&|| run(&binary, folder.path(), &plain))?, best(&|| run(&binary, folder.path(), &directed))?);
+    println!("{plain:>8.0} operations/s         12 clients over HTTP");
+    println!("{directed:>8.0} operations/s  {:>5.2}  the same, each ordered by a director", directed / plain);
     Ok(())
 }
 

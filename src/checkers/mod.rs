@@ -4,7 +4,7 @@ mod process;
 
 use std::path::Path;
 
-use self::process::Process;
+pub(crate) use self::process::Process;
 use checks::budget::Budget;
 use checks::modelled::{self, Dialogue, Mistake};
 use checks::own::{self, Answer, Subject};
@@ -64,7 +64,7 @@ pub fn judge(
     let started = Process::start(checker, log).map_err(|why| (of_it(why), Vec::new()));
     let judged = started.and_then(|mut process| {
         let result = match checker.role {
-            Role::Checker => ask_checker(&mut process, subject).map_err(of_it),
+            Role::Checker => ask_checker(&mut process, checker, subject).map_err(of_it),
             role => ask_model(&mut process, subject, options, role == Role::ModelOfKey),
         };
         result.map_err(|what| (what, process.last_lines()))
@@ -83,8 +83,8 @@ pub fn judge(
     }
 }
 
-fn ask_checker(process: &mut Process, subject: Subject) -> Result<CheckResult, String> {
-    let ended = process.filter(|input| subject.write_lines(input))?;
+fn ask_checker(process: &mut Process, checker: &Checker, subject: Subject) -> Result<CheckResult, String> {
+    let ended = process.filter(|input| subject.write_lines(checker, input))?;
     let answer = Answer::parse(&ended.output, subject);
     // Scripts often tell by exit code 1 that they have found something.
     let has_found = answer.as_ref().is_ok_and(Answer::has_violations);

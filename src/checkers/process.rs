@@ -1,4 +1,4 @@
-//! The process of a checker or a model. No wait for it is without a time limit, and none of its output without a limit of size.
+//! The process of a checker, a model or a director. No wait for it is without a time limit, and none of its output without a limit of size.
 //!
 //! It is the user's own program, so it is not confined. It has a warden as nodes do, which ends it and its children even if the
 //! harness is killed.
@@ -25,7 +25,10 @@ const LOG_LIMIT_BYTES: u64 = 16 << 20;
 /// How long a process that was killed, or has closed its output, may take to end.
 const END_WITHIN: Duration = Duration::from_secs(2);
 
-pub(super) struct Process {
+/// How often a wait looks whether it was interrupted.
+const POLL: Duration = Duration::from_millis(100);
+
+pub(crate) struct Process {
     cluster: Cluster,
     /// It does not block. `None` once it is closed.
     input: Option<PipeWriter>,
@@ -35,10 +38,12 @@ pub(super) struct Process {
     printed: Vec<u8>,
     timeout: Duration,
     deadline: Instant,
+    /// Whether the user has asked to wait no longer.
+    pub is_interrupted: Option<Box<dyn Fn() -> bool + Send>>,
 }
 
 /// What a process has left.
-pub(super) struct Ended {
+pub(crate) struct Ended {
     pub status: ExitStatus,
     pub output: Vec<u8>,
     pub has_read_all: bool,
@@ -50,7 +55,7 @@ impl Process {
     pub fn start(checker: &Checker, log: Option<&Path>) -> Result<Self, String> {
         let spec = NodeSpec {
             id: ID.to_owned(),
-            argv: checker.command.clone(),
+            argv: checker.command.iter().flat_map(|word| words(checker, word)).collect(),
             // A missing flush in a model is not worth a timeout.
             env: BTreeMap::from([(UNBUFFERED.to_owned(), "1".to_owned())]),
             // A stored run may come from another machine.
@@ -78,7 +83,7 @@ impl Process {
         fcntl(&input, FcntlArg::F_SETFL(OFlag::O_NONBLOCK)).map_err(unstarted)?;
         let timeout = Duration::from_millis(checker.timeout_ms.min(u32::MAX.into()));
         let (input, output, deadline) = (Some(input), Some(output), Instant::now() + timeout);
-        Ok(Process { cluster, input, output, printed: Vec::new(), timeout, deadline })
+        Ok(Process { cluster, input, output, printed: Vec::new(), timeout, deadline, is_interrupted: None })
     }
 
     /// Gives it all of its input, and waits for its end.
@@ -133,6 +138,11 @@ impl Process {
         }
     }
 
+    /// Whether it has printed a further line that nobody has read.
+    pub fn has_more(&self) -> bool {
+        self.printed.trim_ascii_start().contains(&b'\n')
+    }
+
     fn broken_off(&self, error: &io::Error) -> String {
         if error.kind() != ErrorKind::BrokenPipe {
             return error.to_string();
@@ -158,7 +168,11 @@ impl Process {
         let input = self.input.as_ref().filter(|_| to_write);
         let mut ends = vec![PollFd::new(output.as_fd(), PollFlags::POLLIN)];
         ends.extend(input.map(|input| PollFd::new(input.as_fd(), PollFlags::POLLOUT)));
-        match poll(&mut ends, PollTimeout::try_from(left).unwrap_or(PollTimeout::MAX)) {
+        if self.is_interrupted.as_ref().is_some_and(|is_interrupted| is_interrupted()) {
+            return Err(io::Error::other("was interrupted"));
+        }
+        let pause = if self.is_interrupted.is_some() { left.min(POLL) } else { left };
+        match poll(&mut ends, PollTimeout::try_from(pause).unwrap_or(PollTimeout::MAX)) {
             Err(nix::Error::EINTR) => return Ok(()),
             polled => polled?,
         };
@@ -180,8 +194,9 @@ impl Process {
 
     fn too_slow(&self) -> String {
         format!(
-            "did not answer within {}; it must flush what it prints, and its `timeout`, or `--budget` for a stored history, gives it more time",
-            show_duration(self.timeout)
+            "did not answer within {}; it must flush what it prints, and its `timeout`{} gives it more time",
+            show_duration(self.timeout),
+            if self.is_interrupted.is_some() { "" } else { ", or `--budget` for a stored history," }
         )
     }
 }
@@ -199,6 +214,14 @@ impl Write for Process {
 
     fn flush(&mut self) -> io::Result<()> {
         Ok(())
+    }
+}
+
+/// What `word` of a command stands for. A built-in program is in Python, and has no file.
+fn words(checker: &Checker, word: &str) -> Vec<String> {
+    match config::built_in::program_instead_of(&checker.dir.join(word)) {
+        Some(text) => vec!["-c".to_owned(), text.to_owned()],
+        None => vec![word.to_owned()],
     }
 }
 

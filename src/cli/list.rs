@@ -3,7 +3,7 @@
 use super::EXIT_VALID;
 use super::exit::{Exit, usage};
 use super::run::print;
-use config::built_in::{self, PROTOCOLS, RUBRICS};
+use config::built_in::{self, PARTS, PROTOCOLS, RUBRICS};
 use reports::style::{Style, one_line};
 
 /// Show the workloads, protocols and rubrics that are built in
@@ -24,6 +24,11 @@ pub fn main(args: &ListArgs) -> Exit {
             "workload",
             workloads,
             "`harness run lab2/outage` runs one, and `harness run lab2` all of a folder.",
+        ),
+        (
+            "part",
+            built_in::FILES.iter().copied().filter(|(name, _)| name.starts_with(PARTS)).collect(),
+            "`include = [\"NAME\"]` in a workload uses one.",
         ),
         ("protocol", built_in::within(PROTOCOLS).collect(), "`--protocol NAME` uses one."),
         ("rubric", built_in::within(RUBRICS).collect(), "`harness grade DIR --rubric NAME` uses one."),

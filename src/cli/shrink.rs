@@ -117,8 +117,9 @@ fn load(args: &ShrinkArgs) -> Result<Failure, String> {
     let shown = args.run.display();
     let expected = "expected the folder of a run that was invalid, such as results/chaos/latest";
     let folder = folder_of_run(&args.run, expected)?;
+    let read = |name| fs::read_to_string(folder.join(name));
     let (true, Ok(text)) =
-        (folder.join("results.json").exists(), fs::read_to_string(folder.join("workload.toml")))
+        (folder.join("results.json").exists(), read("directed.toml").or_else(|_| read("workload.toml")))
     else {
         return Err(format!(
             "{shown} cannot be run again: that takes the workload.toml and results.json of a run, and a history or a \

@@ -325,7 +325,7 @@ fn item(
         timeout,
         protocol: protocol.filter(|file| file.is_file()),
         proto_files: loaded.map(|protocol| protocol.proto_files()).unwrap_or_default(),
-        checker_files: parsed.checkers.iter().flat_map(own_files).collect(),
+        checker_files: programs_of(&parsed).flat_map(own_files).chain(included_files(&parsed)).collect(),
         fixed_ports: parsed.cluster.port.is_some_and(|port| port != 0),
         programs: programs.filter(|name| parsed.vars.contains_key(*name)).cloned().collect(),
         tables: vec!["cluster".to_owned()],
@@ -357,6 +357,16 @@ fn own_files(checker: &Checker) -> impl Iterator<Item = PathBuf> {
             && (*place > 0 || checker.command.len() == 1 || file.starts_with(&checker.dir))
     };
     checker.command.iter().map(PathBuf::from).enumerate().filter(is_own).map(|(_, file)| file)
+}
+
+fn programs_of(workload: &Workload) -> impl Iterator<Item = &Checker> {
+    workload.checkers.iter().chain(workload.director.iter().map(|director| &director.program))
+}
+
+/// Built-in parts change only with the version, which is part of each fingerprint.
+fn included_files(workload: &Workload) -> impl Iterator<Item = PathBuf> {
+    let paths = workload.included.iter().filter(|file| file.name.ends_with(".toml"));
+    paths.filter_map(|file| std::path::absolute(&file.name).ok())
 }
 
 /// Settings for the limits that are neither among the rubric's nor the workload's `own`.

@@ -4,12 +4,8 @@ use std::time::Duration;
 
 use serde_json::Value as Json;
 
-use config::{Field, Sink, Val};
 use workload::fault::roster::Roster;
-use workload::fault::{ScheduledFault, schedule};
-
-/// The fault's start time in the decoded document.
-const NOW: &str = "0s";
+use workload::fault::{ScheduledFault, single};
 
 /// A fault of this session.
 #[derive(Clone, Debug)]
@@ -42,9 +38,6 @@ pub(super) fn decode(body: &Json, nodes: &Roster, at: Duration, seed: u64) -> Re
     let mut table = toml::Table::try_from(body).map_err(|_| {
         "expected a fault as in a workload, such as {\"kill\": \"n2\"} or {\"partition\": [[\"n1\"], [\"n2\", \"n3\"]]}".to_owned()
     })?;
-    if let Some(key) = ["at", "every"].into_iter().find(|key| table.contains_key(*key)) {
-        return Err(format!("`{key}` is for workloads: this fault begins now"));
-    }
     // Whoever can reach the lab must not be able to run any program as its user.
     if table
         .get("run")
@@ -55,27 +48,7 @@ pub(super) fn decode(body: &Json, nodes: &Roster, at: Duration, seed: u64) -> Re
     }
     // People try faults out, also before they start the load. One that met nothing must not spoil all later verdicts.
     table.insert("optional".into(), true.into());
-    table.insert("at".into(), NOW.into());
-    let document = toml::Table::from_iter([("fault".to_owned(), toml::Value::Array(vec![table.into()]))]);
-    let text = toml::to_string(&document).map_err(|error| error.to_string())?;
-    let told = |problems: config::Problems| {
-        let told: Vec<String> = problems.list.iter().map(ToString::to_string).collect();
-        told.join(". ").replace("fault.0.", "")
-    };
-    let (source, root) = config::parse("the request", text).map_err(told)?;
-    let sink = Sink::new(&source);
-    let mut faults = Vec::new();
-    if let Some(entry) = root.get("fault") {
-        debug_assert!(matches!(entry.node.val, Val::List(_)));
-        let field = Field { path: "fault".to_owned(), node: &entry.node, sink: &sink };
-        let planned = schedule::decode(&field, Some(nodes), None);
-        faults = schedule::expand(&planned, nodes, Duration::MAX, seed ^ at.as_nanos() as u64);
-    }
-    sink.finish(Some(())).map_err(told)?;
-    let mut fault = faults.pop().ok_or("this names no fault")?;
-    fault.until = fault.until.map(|until| at + until);
-    fault.at = at;
-    Ok(fault)
+    single::decode(table, nodes, at, seed ^ at.as_nanos() as u64)
 }
 
 #[cfg(test)]

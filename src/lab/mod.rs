@@ -67,6 +67,7 @@ pub fn serve(
     for Setup { workload, .. } in &mut setups {
         workload.faults.clear();
         workload.requests.clear();
+        workload.remove_director();
         workload.resolved = PlainWorkload::of(workload).to_string();
         if workload.traced.disk {
             workload.imply_recovery(CheckMode::Optional);

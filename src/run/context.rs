@@ -1,8 +1,9 @@
 //! What the threads of a run share.
 
 use std::collections::BTreeMap;
-use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::mpsc::Sender;
+use std::sync::{Arc, OnceLock};
 use std::time::{Duration, Instant};
 
 use parking_lot::{Mutex, MutexGuard};
@@ -10,6 +11,8 @@ use parking_lot::{Mutex, MutexGuard};
 use super::assertions::AssertionWatch;
 use super::backend::Backend;
 use super::commands::{Commands, Situations};
+use super::forbidden::LogFiles;
+use super::happening::Input;
 use super::interrupt::Interrupt;
 use super::jail::Hosts;
 use super::jobs::Jobs;
@@ -30,6 +33,7 @@ use histories::history::{Life, Phase, SentWrites};
 use network::Network;
 use reports::progress::{Progress, RunEvent};
 use workload::RenderedNode;
+use workload::fault::ScheduledFault;
 use workload::fault::world::Exit;
 
 /// The nodes that have answered since their last start: pid and whether it is ready.
@@ -135,6 +139,9 @@ pub struct RunContext {
     pub jobs: Option<Jobs>,
     /// The doubts that the history has.
     pub(super) doubted: Mutex<Vec<String>>,
+    pub(super) log_files: Mutex<LogFiles>,
+    /// Who is told of faults and of the nodes' states.
+    pub(super) director: OnceLock<Sender<Input>>,
     /// Of each node.
     pub(super) preparations: BTreeMap<String, Preparation>,
     /// The members, and the version of each node.
@@ -227,6 +234,23 @@ impl RunContext {
                 self.recorder.doubt(&why);
                 known.push(why);
             }
+        }
+    }
+
+    /// Tells the director, if there is one.
+    pub(super) fn tell(&self, input: impl FnOnce() -> Input) {
+        // This fails once the director has ended.
+        self.director.get().into_iter().zip([input]).for_each(|(director, input)| _ = director.send(input()));
+    }
+
+    /// Prepares for a fault that the workload did not have. The error says why it is not possible.
+    pub fn admit(&self, fault: &ScheduledFault) -> Result<(), String> {
+        if fault.cuts_clients(&self.plan.ids) && self.programs.is_none() {
+            return Err("the clients have links only with a client program".to_owned());
+        }
+        match self.plan.offer.refusal(&fault.needs(&self.plan.ids)) {
+            Some(why) => Err(format!("`{}` {why}", fault.f)),
+            None => self.backend.admit(fault),
         }
     }
 
@@ -344,6 +368,8 @@ impl RunContext {
             Life { ended_ns: Some(0), expected, signal: exit.signal, code: exit.code, ..Life::default() };
         let log = if End::of(&ended) == Some(End::Ordered) { Vec::new() } else { exit.log.clone() };
         self.recorder.nemesis(Some(node), &Event::Exit { exit: exit.how(), expected, log });
+        self.plan.node(node).into_iter().for_each(|plan| self.log_files.lock().search(self, plan, true));
+        self.tell(|| Input::Exited { node: node.to_owned(), expected });
         let how = match (exit.signal, exit.code) {
             (Some(signal), _) => format!("signal {signal}"),
             (None, Some(code)) => format!("exit code {code}"),

@@ -75,6 +75,11 @@ impl Folder {
     }
 
     /// `history.jsonl`
+    /// The workload with the faults that its director has begun, spelled out.
+    pub fn directed(&self) -> PathBuf {
+        self.root().join("directed.toml")
+    }
+
     pub fn history(&self) -> PathBuf {
         self.root.join(HISTORY)
     }

@@ -11,7 +11,7 @@ use tokio::task::JoinHandle;
 use super::assertions::files;
 use super::commands::{OUTPUT_LINES, Purpose};
 use super::context::RunContext;
-
+use super::happening::Input;
 use super::plan::Site;
 use cluster::Change;
 use histories::history::Outcome;
@@ -220,6 +220,7 @@ impl Operator for RealOperator {
 
     fn record(&mut self, evidence: &MachineEvidence) {
         self.shared.recorder.machine(evidence);
+        self.shared.tell(|| Input::Command(evidence.clone()));
     }
 
     fn give_up_undoing(&mut self) {

@@ -19,7 +19,7 @@ pub(crate) struct Outcome {
     pub leaderless: Option<String>,
     /// Nodes that exceeded a limit.
     pub exceeded: Vec<Failure>,
-    /// Whether the client program has made a mistake, or a node behind the router a slip.
+    /// Whether the client program or the director has made a mistake, or a node behind the router a slip.
     pub is_program_broken: bool,
     /// Whether a violation has ended the load.
     pub is_ended_early: bool,

@@ -13,8 +13,10 @@ use tokio::sync::watch;
 use tokio::task;
 
 use super::context::RunContext;
+use super::director::Director;
 use super::events::Events;
 use super::folder::Folder;
+use super::happening::Input;
 use super::limits::LimitWatch;
 use super::live::LiveJudge;
 use super::memory::MemoryWatch;
@@ -109,6 +111,8 @@ pub(super) struct Running<'a> {
     subscribers: Option<Subscribers>,
     lost: Arc<Mutex<Option<String>>>,
     traffic: RefCell<task::JoinHandle<()>>,
+    clock: LoadClock,
+    director: RefCell<Option<Director>>,
 }
 
 /// How far a run came after its main phase.
@@ -129,7 +133,7 @@ impl<'a> Running<'a> {
         is_controlled: bool,
         outcome: &mut Outcome,
     ) -> io::Result<Self> {
-        let (workload, options, _) = run;
+        let (workload, options, folder) = run;
         outcome.notes.append(&mut system.notes);
         // It must not hold `shared`: the events end when that is dropped.
         let (bypasses, addresses) =
@@ -143,6 +147,8 @@ impl<'a> Running<'a> {
         let System { shared, runtime, plan, .. } = &system;
         let nodes =
             Vec::from_iter(shared.plan.first_nodes().iter().map(|id| (id.clone(), shared.cluster.pid(id))));
+        let (outbox, inbox) = mpsc::channel();
+        let (director, orders) = Director::start((workload, folder), shared, &outbox)?;
         if workload.cluster.syncs_setup {
             shared.machines.checkpoint();
         }
@@ -150,7 +156,6 @@ impl<'a> Running<'a> {
         shared.machines.begin();
         shared.jobs.iter().for_each(|jobs| jobs.begin(&shared.plan, &shared.network));
         shared.phase(Phase::Main);
-        let (outbox, inbox) = mpsc::channel();
         let world =
             RealWorld { shared: Arc::clone(shared), nodes: shared.plan.ids.clone(), nemesis: outbox.clone() };
         let nemesis = Nemesis::new(world.clone(), workload.faults.clone(), &nodes)
@@ -167,16 +172,33 @@ impl<'a> Running<'a> {
         let (stop, stopped) = watch::channel(false);
         let mut epoch = Instant::now();
         let (speed, clock) = LoadClock::starting(epoch, if is_controlled { 0.0 } else { 1.0 });
-        let load = runtime.spawn(load::run(Arc::clone(plan), Arc::clone(&shared.targets), clock, stopped));
+        let (targets, time) = (Arc::clone(&shared.targets), (clock.clone(), plan.duration()));
+        let load = runtime.spawn(load::run_directed(Arc::clone(plan), targets, time, stopped, orders));
+        shared.tell(|| Input::Epoch(epoch));
         if workload.load.kind.replica == Replica::Deliveries && !is_controlled {
             let is_cut_short = || options.interrupt.asked() || shared.recorder.is_full();
             epoch +=
                 first_messages::wait(shared, workload.cluster.own_messages, (epoch, &speed), &is_cut_short);
+            shared.tell(|| Input::Epoch(epoch));
         }
         let nemesis =
             std::thread::Builder::new().name("nemesis".into()).spawn(move || nemesis.run(epoch, &inbox))?;
         let speed = Arc::new(speed);
-        Ok(Self { run, system, load, nemesis, outbox, epoch, speed, stop, subscribers, lost, traffic })
+        Ok(Self {
+            run,
+            system,
+            load,
+            nemesis,
+            outbox,
+            epoch,
+            speed,
+            stop,
+            subscribers,
+            lost,
+            traffic,
+            clock,
+            director: director.into(),
+        })
     }
 
     fn stage(&self) -> Stage<'_> {
@@ -222,6 +244,7 @@ impl<'a> Running<'a> {
         while !self.load.is_finished() || !requests.is_empty() {
             while requests.try_join_next().is_some() {}
             shared.record_doubts();
+            shared.log_files.lock().poll(shared);
             if let Some(proved) = judge.poll(&stage) {
                 shared.progress.event(&RunEvent::Violation(proved.headline, proved.kind));
                 if fails_fast {
@@ -240,7 +263,8 @@ impl<'a> Running<'a> {
                 shared.progress.event(&RunEvent::Warning(why.clone()));
                 outcome.fail(why);
             }
-            if stage.is_cut_short() || outcome.is_ended_early || memory.is_used_up() {
+            let is_undirected = self.director.borrow().as_ref().is_some_and(Director::has_failed);
+            if stage.is_cut_short() || outcome.is_ended_early || memory.is_used_up() || is_undirected {
                 self.stop.send_replace(true);
                 requests.abort_all();
             } else if let Some(control) = &mut control {
@@ -270,16 +294,23 @@ impl<'a> Running<'a> {
     }
 
     pub fn heal_and_settle(&self, outcome: &mut Outcome) -> Ending {
-        let stage = self.stage();
-        if stage.is_cut_short() || outcome.is_ended_early {
-            // Such a cluster outlives the run, and so would its faults.
-            if !stage.shared.plan.offer.has(checks::Capability::OwnCluster) {
-                stage.shared.phase(Phase::Heal);
-                stage.heal().unwrap_or_else(|why| outcome.fail(why));
-            }
+        let (stage, director) = (self.stage(), self.director.take());
+        director.iter().for_each(|director| director.finish(&stage, &self.clock, outcome));
+        let is_cut_short = stage.is_cut_short() || outcome.is_ended_early;
+        // A cluster that is not the run's own outlives it, and so would its faults.
+        let heals = !is_cut_short || !stage.shared.plan.offer.has(checks::Capability::OwnCluster);
+        let healed = if heals {
+            stage.shared.phase(Phase::Heal);
+            stage.heal()
+        } else {
+            Ok(())
+        };
+        let is_directed_well = director.is_none_or(|director| director.end(&stage, outcome));
+        if is_cut_short || !is_directed_well {
+            healed.unwrap_or_else(|why| outcome.fail(why));
             return Ending::CutShort;
         }
-        match stage.heal_and_settle() {
+        match healed.map_err(str::to_owned).and_then(|()| stage.settle_after_heal()) {
             Ok(true) => return Ending::Settled,
             // The loss of the warden is reported separately.
             Err(why) if !stage.is_lost() => outcome.fail(why),
@@ -311,6 +342,7 @@ impl<'a> Running<'a> {
         }
         // If the replicas did not have the full time to converge, the history must not say that the phase ended.
         if ending == Ending::Settled {
+            shared.log_files.lock().conclude(&shared).unwrap_or_else(|why| outcome.fail(why));
             shared.phase(Phase::Done);
         }
         for ineffective in leave(&self.outbox, self.nemesis, outcome) {
@@ -365,7 +397,7 @@ fn shut_down(shared: Arc<RunContext>, runtime: Runtime, messages: MessageLog, ou
     }
     if let Some(all) = &shared.programs {
         let mistake = all.conclude().map(programs::failure);
-        outcome.is_program_broken = mistake.is_some();
+        outcome.is_program_broken |= mistake.is_some();
         if mistake.is_none() {
             outcome.notes.extend(programs::notes(all));
         }
@@ -378,7 +410,7 @@ fn shut_down(shared: Arc<RunContext>, runtime: Runtime, messages: MessageLog, ou
     }
     if let Some(routing) = &shared.routing {
         let slip = routing.conclude(&shared.cluster);
-        outcome.is_program_broken = slip.is_some();
+        outcome.is_program_broken |= slip.is_some();
         outcome.failures.splice(..0, slip);
         outcome.notes.extend(routing.end(&shared.traffic));
     }

@@ -7,8 +7,6 @@ use std::net::{Ipv4Addr, SocketAddr};
 use std::path::PathBuf;
 use std::time::Duration;
 
-use regex::Regex;
-
 use super::assertions::files;
 use super::folder::Folder;
 use super::volumes::{self, Mount};
@@ -104,7 +102,7 @@ pub struct NodePlan {
     pub may_be_damaged: bool,
     /// Whether it is declared to store its data.
     pub has_disk: bool,
-    pub forbid_in_log: Vec<Regex>,
+    pub forbid_in_log: Vec<workload::LogRule>,
     /// Whether it is not started until it joins.
     pub is_spare: bool,
     /// The nodes and jobs that are ready before its first start.
@@ -323,7 +321,7 @@ impl ClusterPlan {
 /// Whether a fault, also one that is begun in the lab, or a node may need commands or templates after the start.
 fn needs_operator(workload: &Workload) -> bool {
     let Roster { members, versions, commands, .. } = &workload.roster;
-    workload.faults.iter().any(|fault| Maintenance::of(fault.f).is_some())
+    workload.fault_kinds().any(|kind| Maintenance::of(kind).is_some())
         || !(members.spare.is_empty() && versions.is_empty() && commands.is_empty())
         || members.join.is_some()
         || members.leave.is_some()
@@ -438,12 +436,13 @@ fn node(
         traced: Some(workload.traced).filter(|traced| *traced != Traced::default()),
         file_system: workload.cluster.file_system,
         may_be_reset: workload.does(Harm::LosesFiles) || may_rejoin,
-        may_be_damaged: workload.faults.iter().flat_map(|fault| &fault.demands).any(|demand| {
-            // What is no node is a role.
-            let is_meant = |node: &String| *node == roster[place] || !roster.contains(node);
-            let Demand::Files { node, change: FileChange::Damage(damage) } = demand else { return false };
-            damage.path.is_none() && is_meant(node)
-        }),
+        may_be_damaged: workload.directed_kinds().any(|kind| Harm::of(kind) == Some(Harm::DamagesFiles))
+            || workload.faults.iter().flat_map(|fault| &fault.demands).any(|demand| {
+                // What is no node is a role.
+                let is_meant = |node: &String| *node == roster[place] || !roster.contains(node);
+                let Demand::Files { node, change: FileChange::Damage(damage) } = demand else { return false };
+                damage.path.is_none() && is_meant(node)
+            }),
         has_disk: workload.cluster.durability == Durability::Disk && place < roster.with_clients,
         forbid_in_log: cluster.forbid_in_log.clone(),
         is_spare: roster.members.spare.contains(&roster[place]),

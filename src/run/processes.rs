@@ -19,12 +19,12 @@ use super::machines::{NodeMachines, note_on_reboots};
 use super::options::Options;
 use super::plan::{ClusterPlan, JobPlan, NodePlan, ProcessPlan};
 use super::system::SetupError;
-use super::{guest, initial_files, provision, steps};
+use super::{forbidden, guest, initial_files, provision, steps};
 use clients::client::Console;
 use clients::load::Targets;
 use cluster::console::Console as Listen;
 use cluster::sandbox::Jail;
-use cluster::{Cluster, Forbidden, Launch, NodeEvent, NodeSpec};
+use cluster::{Cluster, Launch, NodeEvent, NodeSpec};
 use histories::history::recorder::Recorder;
 use network::Network;
 
@@ -163,9 +163,7 @@ pub(super) fn prepare(
     all.extend(specs);
     let cluster =
         around.backend.launch(around.launch(), all, &plan.nodes, events).map_err(SetupError::harness)?;
-    for node in plan.nodes.iter().filter(|node| !node.forbid_in_log.is_empty()) {
-        forbid_in_log(node, &cluster, around.recorder);
-    }
+    plan.nodes.iter().for_each(|node| forbidden::watch_output(node, &cluster, around.recorder));
     Ok(Nodes { cluster, commands, jobs, machines, hosts, notes })
 }
 
@@ -205,14 +203,6 @@ fn fill_directory(node: &NodePlan, options: &Options) -> Result<(), SetupError> 
         provision::copy(source, dir, &[&options.results, &parent]).map_err(SetupError::harness)?;
     }
     provision::write(dir, files).map_err(SetupError::harness)
-}
-
-/// Has forbidden lines recorded by the threads that read the node's output, so that none is missed when the run ends.
-fn forbid_in_log(node: &NodePlan, cluster: &Cluster, recorder: &Arc<Recorder>) {
-    let (recorder, id) = (Arc::clone(recorder), node.process.id.clone());
-    let record = move |line| _ = recorder.forbidden(&id, &line);
-    let forbidden = Forbidden { patterns: node.forbid_in_log.clone(), listener: Box::new(record) };
-    cluster.forbid_in_log(&node.process.id, forbidden);
 }
 
 /// Adapts a client's console to the cluster's interface.

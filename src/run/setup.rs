@@ -56,6 +56,7 @@ pub fn system(
 ) -> Result<System, SetupError> {
     let recorder = Recorder::create(folder.history()).map_err(SetupError::Folder)?;
     record_contract(workload, &*protocol(workload)?, &recorder, |declared| {
+        declared.directs_from = workload.directed_kinds().next().map(|_| workload.faults.len() as u64);
         declared.simulated = options.simulation.is_some();
         declared.premises = workload.requests.iter().filter_map(|request| request.declared()).collect();
     });
@@ -217,7 +218,8 @@ fn assemble(
         recorder,
     };
     let programs = programs::prepare(&around, (&protocol, &load), runtime.handle())?;
-    let (maelstrom, has_faults) = (workload.client.maelstrom.as_ref(), !workload.faults.is_empty());
+    let (maelstrom, has_faults) =
+        (workload.client.maelstrom.as_ref(), workload.fault_kinds().next().is_some());
     let routing = Routing::new(maelstrom, ids, has_faults, &network, folder, recorder.clock());
     let routing = routing.map_err(SetupError::Folder)?;
     let targets =
@@ -256,6 +258,8 @@ fn assemble(
         readiness: Readiness::default(),
         unready: Default::default(),
         doubted: Default::default(),
+        log_files: Default::default(),
+        director: Default::default(),
         outages: Outages::default(),
         bypasses: Arc::default(),
         traffic: TrafficLog::create(&record(folder.sent())).map_err(SetupError::Folder)?,

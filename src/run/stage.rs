@@ -105,7 +105,7 @@ impl Stage<'_> {
     }
 
     /// Waits for the nodes that were started. Returns false if it was cut short.
-    fn await_nodes(&self) -> bool {
+    pub(super) fn await_nodes(&self) -> bool {
         let shared = self.shared;
         let longest = shared.plan.nodes.iter().map(|node| node.ready_within).max().unwrap_or_default();
         let time_limit = CpuAwareTimeout::new(longest, shared, &shared.plan.ids);
@@ -148,9 +148,14 @@ impl Stage<'_> {
     /// # Errors
     /// Why the faults could not be lifted.
     pub(super) fn heal_and_settle(&self) -> Result<bool, String> {
-        let shared = self.shared;
-        shared.phase(Phase::Heal);
+        self.shared.phase(Phase::Heal);
         self.heal()?;
+        self.settle_after_heal()
+    }
+
+    /// The part of [`Stage::heal_and_settle`] that follows [`Stage::heal`].
+    pub(super) fn settle_after_heal(&self) -> Result<bool, String> {
+        let shared = self.shared;
         self.await_connections();
         if !shared.plan.offer.has(Capability::Processes) {
             at::note_outages(shared, &self.workload.faults, self.epoch);

@@ -5,11 +5,13 @@ use std::sync::Arc;
 use std::sync::mpsc::Sender;
 use std::time::{Duration, Instant};
 
-use nix::sys::signal::Signal;
+use nix::sys::signal::{Signal, kill};
+use nix::unistd::Pid;
 use tracer::{Counts, Disk, Skew, Tracer};
 
 use super::commands::Purpose;
 pub use super::context::{Readiness, RunContext};
+use super::happening::Input;
 use super::introduce::introduce;
 use super::time_limit::{CpuAwareTimeout, Idleness};
 use super::{client_ports, hooks, libraries};
@@ -26,7 +28,7 @@ use workload::fault::files::FileChange;
 use workload::fault::world::{
     Exit, LeaderStatus, Machines, Message, NodeSignal, STOP_GRACE, Standing, World,
 };
-use workload::fault::{AtCall, CLIENTS, HowDown, Impairment};
+use workload::fault::{AtCall, CLIENTS, Hit, HowDown, Impairment};
 
 impl RunContext {
     /// Polls `node` until it answers, its process ends or the time is up; records when it is ready.
@@ -106,6 +108,7 @@ impl RunContext {
         let record = || _ = self.recorder.nemesis(Some(&node), &Event::Ready {});
         if self.readiness.answered(&node, pid, record) {
             self.unready.forget(&node);
+            self.tell(|| Input::Ready(node.clone()));
             self.outages.note(&[&node], true, Instant::now());
             self.progress.event(&RunEvent::NodeReady { node, after: started.elapsed() });
         }
@@ -194,6 +197,37 @@ impl World for RealWorld {
             false => Some(sent.next()?.ok()?.pid),
         };
         orders.iter().map(pid).collect()
+    }
+
+    fn processes(&self, node: &str) -> Vec<(u32, Vec<String>)> {
+        self.shared.cluster.named_processes(node)
+    }
+
+    fn hit(&mut self, node: &str, pids: &[u32], hit: Hit) {
+        let RunContext { cluster, recorder, readiness, outages, .. } = &*self.shared;
+        let signal = match hit {
+            Hit::Kill => Signal::SIGKILL,
+            Hit::Pause => Signal::SIGSTOP,
+            Hit::Resume => Signal::SIGCONT,
+        };
+        // One may have ended meanwhile.
+        pids.iter().for_each(|pid| _ = kill(Pid::from_raw(pid.cast_signed()), signal));
+        outages.note(&[node], hit == Hit::Resume, Instant::now());
+        // It may have held all that the node knew, and the rest of the node may go on serving: just as after a quick restart.
+        if let Some(pid) = cluster.pid(node).filter(|main| hit == Hit::Kill && !pids.contains(main)) {
+            let exit = Exit { pid, signal: Some(signal as i32), ..Exit::default() }.how();
+            recorder.nemesis(Some(node), &Event::Exit { exit, expected: true, log: Vec::new() });
+            recorder.nemesis(Some(node), &Event::Start { pid: u64::from(pid) });
+            readiness.ended(node);
+        }
+    }
+
+    fn ask_again(&mut self, node: &str) {
+        let shared = &self.shared;
+        if let Some((place, pid)) = shared.plan.place_of(node).zip(shared.cluster.pid(node)) {
+            shared.readiness.started(node, pid);
+            shared.runtime.spawn(Arc::clone(shared).await_ready(place, node.to_owned(), pid));
+        }
     }
 
     fn stop_within(&self, node: &str) -> Duration {
@@ -294,6 +328,7 @@ impl World for RealWorld {
                 is_work: Maintenance::of(f).is_some(),
             },
         };
+        self.shared.tell(|| Input::Fault(f.to_owned(), Box::new(change.clone())));
         self.shared.recorder.nemesis(None, &Event::Fault { f: f.to_owned(), value: Box::new(change) });
         self.shared.progress.event(&shown);
     }

@@ -6,7 +6,7 @@ use toml::{Table, Value};
 
 use clients::client::Protocol;
 use config::built_in::program_instead_of;
-use workload::OWN_FILE;
+use workload::{OWN_FILE, map_words};
 
 /// Makes the files that commands name absolute, if they are in one of `bases`. Those in a node's own directory stay as they are.
 pub fn anchor(settings: &mut Table, bases: &[&Path]) {
@@ -54,6 +54,7 @@ pub fn relate(settings: &mut Table, folder: &Path) {
         }
     }
     for (table, key) in [
+        ("director", "dir"),
         ("cluster", "copy"),
         ("cluster", "cwd"),
         ("cluster", "build"),
@@ -66,7 +67,7 @@ pub fn relate(settings: &mut Table, folder: &Path) {
             other => Vec::from_iter(other),
         };
         for value in values {
-            let name = value.as_str().filter(|name| table == "cluster" || Protocol::is_path(name));
+            let name = value.as_str().filter(|name| table != "client" || Protocol::is_path(name));
             if let Some(path) = name.and_then(related) {
                 *value = path.display().to_string().into();
             }
@@ -90,8 +91,9 @@ pub fn map_commands(settings: &mut Table, replace: &dyn Fn(&str, bool) -> Option
     };
     // The harness looks for files only in commands.
     let elsewhere = text("cluster", "env") + &text("cluster", "files");
-    let of_client =
-        text("client", "command") + &settings.get("checkers").map(Value::to_string).unwrap_or_default();
+    let of_client = text("client", "command")
+        + &text("director", "command")
+        + &settings.get("checkers").map(Value::to_string).unwrap_or_default();
     // The files of a node in an image are the image's.
     let has_image = |table: &Value| table.get("image").or(table.get("build")).is_some();
     let is_in_image = settings.get("cluster").is_some_and(|cluster| {
@@ -128,31 +130,6 @@ fn uses(template: &str, name: &str) -> bool {
     let expressions = template.split("{{").skip(1).filter_map(|rest| rest.split("}}").next());
     let mut words = expressions.flat_map(|text| text.split(|c: char| !c.is_alphanumeric() && c != '_'));
     words.any(|word| word == name)
-}
-
-/// Replaces words of a command's template, also after the `=` of an option. All else stays as it was typed.
-fn map_words(command: &str, replace: &dyn Fn(&str) -> Option<PathBuf>) -> String {
-    let (mut quote, mut depth) = (None, 0_u32);
-    let ends_word = |letter: char| {
-        match letter {
-            '{' => depth += 1,
-            '}' => depth = depth.saturating_sub(1),
-            '\'' | '"' if quote.is_none() && depth == 0 => quote = Some(letter),
-            _ if quote == Some(letter) => quote = None,
-            _ => {}
-        }
-        letter.is_whitespace() && quote.is_none() && depth == 0
-    };
-    let replaced = |typed: &str| {
-        let [word] = <[String; 1]>::try_from(shell_words::split(typed).ok()?).ok()?;
-        let (option, name) = word.split_at(if word.starts_with('-') { word.find('=')? + 1 } else { 0 });
-        let path = replace(name).filter(|_| !word.contains('{'))?;
-        Some(format!("{option}{}{}", shell_words::quote(path.to_str()?), &typed[typed.trim_end().len()..]))
-    };
-    command
-        .split_inclusive(ends_word)
-        .map(|typed| replaced(typed).unwrap_or_else(|| typed.to_owned()))
-        .collect()
 }
 
 #[cfg(test)]

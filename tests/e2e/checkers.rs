@@ -266,3 +266,30 @@ fn a_submission_neither_supplies_nor_changes_the_checker_of_a_rubric() {
     let second = graded();
     assert!(second.contains("\neve,15,"), "{second}");
 }
+
+#[test]
+fn a_checker_gets_faults_and_failed_outputs_only_if_it_asks() {
+    let client = r#"read -r init; while read -r line; do id=${line#*:}; echo "{\"id\":${id%%,*},\"type\":\"fail\",\"value\":\"half\"}"; done"#;
+    for (sees, counts) in
+        [("[]", (false, false)), ("['faults']", (true, false)), ("['failed-outputs']", (false, true))]
+    {
+        let lab = lab("cat > lines; echo '{\"judged\":1}'");
+        fs::write(lab.dir.path().join("client.sh"), client).unwrap();
+        let sees = format!("--set=checkers.mine.sees={sees}");
+        let fault = "--set=fault=[{ at = '0s', run = { command = 'true' } }]";
+        lab.run(&[
+            "--unset=client.protocol",
+            "--set=client.command=sh client.sh",
+            "--set=settle.within=100ms",
+            fault,
+            &sees,
+        ])
+        .expect_code(3);
+        let lines = fs::read_to_string(lab.dir.path().join("lines")).unwrap();
+        assert_eq!(
+            (lines.contains(r#""type":"fault""#), lines.contains(r#""output":"half""#)),
+            counts,
+            "{lines}"
+        );
+    }
+}

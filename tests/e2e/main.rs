@@ -23,6 +23,7 @@ mod crash;
 mod crash_points;
 mod datagrams;
 mod deliveries;
+mod director;
 mod docker;
 mod downloads;
 mod drivers;

@@ -1,5 +1,6 @@
 """All that a seed can switch on, in tables, and the drawing from them."""
 
+import json
 import shlex
 from collections.abc import Callable
 from dataclasses import dataclass
@@ -285,6 +286,34 @@ OF_COMPOSE = [
 ]
 
 
+def directed_faults(plan: Plan) -> None:
+    faults, plan.workload["fault"] = plan.workload["fault"], []
+    kinds = sorted({key for fault in faults for key in fault} - {"at", "for"})
+    plan.workload.update({"director.command": python("programs.py", f"director {shlex.quote(json.dumps(faults))}"), "director.faults": kinds})
+
+
+def directed_operations(plan: Plan) -> None:
+    plan.workload.setdefault("director.command", python("programs.py", "director []"))
+    plan.workload["director.operations"] = True
+    plan.workload["director.command"] += " operations"
+
+
+def kill_by_name(plan: Plan) -> None:
+    for fault in plan.workload["fault"]:
+        if "kill" in fault:
+            fault["kill"] = {"node": fault["kill"], "process": "store.py"}
+
+
+# They say the same in another way, and so change no expected verdict.
+SPELLINGS = [
+    Feature("kill-by-name", 0.3, kill_by_name, needs="kill right-down-until-heal from-restart", unless="host compose"),
+    Feature("directed-faults", 0.2, directed_faults, needs=" ".join(it.name for it in FAULTS if it.name != "chaos"), unless="external"),
+    Feature("directed-operations", 0.2, directed_operations, unless="external compose"),
+    Feature("after-heal", 0.5, sets({"director.after-heal": "5s"}), needs="directed-faults directed-operations", unless="from-heal"),
+    Feature("included", 0.2, lambda p: None),
+]
+
+
 def draw(seed: int, folder: Path, simulate: bool = False) -> Plan:
     plan = Plan(Random(seed), folder)
     plan.store = {"notes": str(folder / "notes"), "clients": 5, "flaw": "", "flawed": [], "moment": ""}
@@ -318,6 +347,9 @@ def draw(seed: int, folder: Path, simulate: bool = False) -> Plan:
     one_of([backend for backend in BACKENDS if backend.name == "simulated" or not simulate])
     for feature in OF_COMPOSE if plan.has("compose") else []:
         if plan.rng.random() < feature.chance:
+            feature.switch_on(plan)
+    for feature in SPELLINGS:
+        if plan.rng.random() < feature.chance and feature.fits(plan):
             feature.switch_on(plan)
     plan.workload["load.duration"] = ms(plan.duration_s())
     return plan

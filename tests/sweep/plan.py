@@ -60,6 +60,11 @@ class Plan:
 
     def write(self) -> None:
         (self.folder / "notes").mkdir(parents=True)
-        (self.folder / "workload.toml").write_text(toml(self.workload))
+        own = self.workload
+        if self.has("included"):
+            part = {key: value for key, value in own.items() if key.startswith(("load.", "checks.", "fault", "chaos", "director."))}
+            (self.folder / "part.toml").write_text(toml(part))
+            own = {"include": "part.toml", **{key: value for key, value in own.items() if key not in part}}
+        (self.folder / "workload.toml").write_text(toml(own))
         (self.folder / "protocol.toml").write_text(toml(self.protocol))
         (self.folder / "store.json").write_text(json.dumps(self.store))

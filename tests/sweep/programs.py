@@ -1,4 +1,4 @@
-"""What a user would write for the test store: programs.py client|checker|model."""
+"""What a user would write for the test store: programs.py client|checker|model|director."""
 
 import json
 import sys
@@ -61,5 +61,22 @@ def model() -> None:
         say([step(state, op) for op, states in json.loads(line) for state in states])
 
 
+def director() -> None:
+    """Begins the faults of its argument at their times, and perhaps lets each client do what the load draws."""
+    faults, has_operations, is_healed = json.loads(sys.argv[2]), "operations" in sys.argv[3:], False
+    for event in map(json.loads, sys.stdin):
+        orders: list[Json] = []
+        is_healed |= event["type"] == "healed"
+        if event["type"] in ("init", "healed") and has_operations:
+            orders = [{"client": client} for client in range(5)]
+        if event["type"] == "init":
+            orders += [{"wait": fault.pop("at"), "name": place} for place, fault in enumerate(faults)]
+        elif event["type"] == "timer":
+            orders = [faults[event["name"]]]
+        elif "client" in event and has_operations and not is_healed:
+            orders = [{"client": event["client"]}]
+        say(orders)
+
+
 if __name__ == "__main__":
-    {"client": client, "checker": checker, "model": model}[sys.argv[1]]()
+    {"client": client, "checker": checker, "model": model, "director": director}[sys.argv[1]]()

@@ -412,7 +412,10 @@ fn the_documentation_names_what_is_shipped() {
     let read = |page: PathBuf| fs::read_to_string(page).unwrap();
     let pages: Vec<String> = files(&root.join("docs"), &["md"]).into_iter().map(read).collect();
     let shipped = root.join("workloads");
-    let workloads = files(&shipped, &["toml"]).into_iter().map(|path| {
+    // `harness list` describes the parts.
+    let whole =
+        files(&shipped, &["toml"]).into_iter().filter(|path| !path.starts_with(shipped.join("parts")));
+    let workloads = whole.map(|path| {
         let name = path.strip_prefix(&shipped).unwrap().with_extension("").display().to_string();
         // Protocols and rubrics are named without their folders, and so are the workloads on the page of a folder.
         let (folder, own) = name.split_at(name.rfind('/').map_or(0, |slash| slash + 1));

@@ -163,7 +163,9 @@ fn init_writes_workloads_for_the_starter_and_overwrites_nothing() {
         for file in &files {
             let workload: toml::Table = fs::read_to_string(here.join(file)).unwrap().parse().unwrap();
             assert_eq!(workload["vars"]["node"].as_str(), Some("python3 node.py"), "{file}");
-            for page in pages.find_iter(&workload["hints"].to_string()) {
+            let overrides = harness::workload::Overrides { node: Some("cat".into()), ..Default::default() };
+            let hints = harness::workload::Workload::load(&here.join(file), &overrides).unwrap().hints;
+            for page in pages.find_iter(&format!("{hints:?}")) {
                 let text = fs::read_to_string(here.join(page.as_str())).unwrap();
                 assert!(text.starts_with("# ") && !text.contains(".md)") && !text.contains(".md#"), "{text}");
             }

@@ -2,6 +2,7 @@
 
 mod at;
 mod built_in;
+mod chaos;
 mod checkers;
 mod clusters;
 mod compose;
@@ -10,6 +11,7 @@ mod editors;
 mod errors;
 mod fuzz;
 mod hints;
+mod include;
 mod key_table;
 mod loads;
 mod matrix;

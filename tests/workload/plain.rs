@@ -72,10 +72,16 @@ pub(super) fn written(workload: &Workload) -> String {
 fn every_shipped_workload_can_be_written_plainly() {
     let mut faults = 0;
     for (name, text) in built_in::workloads() {
+        // It has programs beside it, and a test of its own.
+        if name.starts_with("jepsen/") {
+            continue;
+        }
         let mut table: toml::Table = text.parse().unwrap();
         // The programs of other people's systems need not be installed, and the text is read without the files beside it.
-        table["cluster"]["command"] = "true".into();
-        table["cluster"].as_table_mut().unwrap().remove("files");
+        let cluster =
+            table.entry("cluster").or_insert_with(|| toml::Table::new().into()).as_table_mut().unwrap();
+        cluster.insert("command".to_owned(), "true".into());
+        cluster.remove("files");
         table.remove("setup");
         for seed in 0..if table.contains_key("chaos") { 8 } else { 1 } {
             println!("{name}, seed {seed}");

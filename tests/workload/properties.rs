@@ -63,6 +63,7 @@ fn names_of(demand: &Demand) -> Vec<&String> {
     match demand {
         Demand::Down { node, .. }
         | Demand::Paused { node }
+        | Demand::Process { node, .. }
         | Demand::Slow { node, .. }
         | Demand::Unpowered { node, .. }
         | Demand::Files { node, .. }

@@ -501,3 +501,15 @@ fn only_messages_with_an_id_are_repeated() {
         "{error}"
     );
 }
+
+#[test]
+fn the_suite_for_etcd_has_each_workload_with_each_nemesis() {
+    let cells = Workload::load_cells(
+        &Path::new(env!("CARGO_MANIFEST_DIR")).join("workloads/jepsen/etcd.toml"),
+        &Overrides::default(),
+    );
+    let cells = cells.unwrap_or_else(|errors| panic!("{errors}")).list;
+    assert_eq!(cells.len(), 56);
+    let kinds = |workload: &Workload| histories::sorted(workload.directed_kinds());
+    assert_eq!(kinds(&cells[7].1), ["join", "leave", "run"]);
+}

@@ -59,6 +59,10 @@ pub struct Run<'h> {
     pub messages: Option<u64>,
     /// The single requests that set up its scenario.
     pub premises: &'h [Premise],
+    /// The number of a director's first fault, if it was to begin any.
+    pub directs_from: Option<u64>,
+    /// What clients have returned for operations that did not succeed, by their index.
+    pub failed_outputs: Option<&'h BTreeMap<u64, serde_json::Value>>,
     /// What watchers are promised, if the run had any.
     pub delivery: Option<Promise>,
     /// When the last wait for watchers ended (ns), and how.
@@ -118,6 +122,8 @@ impl<'h> Run<'h> {
             cut_short: observed.cut_short.as_deref(),
             messages: observed.declared.messages,
             premises: &observed.declared.premises,
+            directs_from: observed.declared.directs_from,
+            failed_outputs: Some(&observed.failed_outputs),
             ..Self::of(history, load, *goals)
         }
     }
@@ -158,6 +164,8 @@ impl<'h> Run<'h> {
             is_simulated: false,
             backend: Offer::default(),
             doubt: None,
+            directs_from: None,
+            failed_outputs: None,
             cut_short: None,
             messages: None,
             premises: &[],

@@ -323,6 +323,24 @@ impl Cluster {
         self.shared.nodes.get(node).map_or_else(Vec::new, |node| self.processes.program_pids_in(table, node))
     }
 
+    /// The same, each with its names: that of the script that it runs, of its program, and the one that the kernel shows.
+    pub fn named_processes(&self, node: &str) -> Vec<(u32, Vec<String>)> {
+        let names = |pid: u32| {
+            let read = |file| std::fs::read(format!("/proc/{pid}/{file}")).unwrap_or_default();
+            let [words, own] =
+                ["cmdline", "comm"].map(|file| String::from_utf8_lossy(&read(file)).into_owned());
+            let mut words = words.split('\0').filter(|word| !word.starts_with('-'));
+            let (program, script) = (words.next(), words.next().filter(|word| !word.contains(' ')));
+            let all =
+                script.filter(|word| word.contains('.')).into_iter().chain(program).chain([own.trim_end()]);
+            all.filter_map(|word| word.rsplit('/').next())
+                .filter(|name| !name.is_empty())
+                .map(str::to_owned)
+                .collect()
+        };
+        self.program_pids(node).into_iter().map(|pid| (pid, names(pid))).collect()
+    }
+
     /// The main process of the node's current or last life.
     pub fn pid(&self, node: &str) -> Option<u32> {
         Some(self.shared.nodes.get(node)?.lock().pid.cast_unsigned())

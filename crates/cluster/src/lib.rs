@@ -57,7 +57,7 @@ pub use cpu_waits::CpuWaits;
 pub use error::{ClusterError, PortError};
 pub use handle::Cluster;
 pub use local::list_descendants;
-pub use log::{Forbidden, LogLine, LogStats, LoggedError, MAX_LINE_BYTES, Mark, RING_LINES};
+pub use log::{Forbidden, LogLine, LogStats, LoggedError, MAX_LINE_BYTES, Mark, Pattern, RING_LINES, Search};
 pub use nix::sys::signal::Signal;
 pub use process::{NODE_VARIABLE, Process, ProcessTable, family};
 pub use tracing::{Change, Tracing};

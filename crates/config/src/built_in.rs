@@ -12,6 +12,8 @@ pub const FOLDER: &str = "workloads";
 pub const PROTOCOLS: &str = "protocols/";
 /// How the names of rubrics begin.
 pub const RUBRICS: &str = "rubrics/";
+/// How the names of the files begin that workloads include.
+pub const PARTS: &str = "parts/";
 
 /// The name and text of each file, sorted by name.
 pub static FILES: &[(&str, &str)] = include!(concat!(env!("OUT_DIR"), "/built_in.rs"));
@@ -25,7 +27,10 @@ pub fn text(name: &str) -> Option<&'static str> {
 
 /// The name and text of each workload.
 pub fn workloads() -> impl Iterator<Item = (&'static str, &'static str)> {
-    FILES.iter().copied().filter(|(name, _)| !name.starts_with(PROTOCOLS) && !name.starts_with(RUBRICS))
+    FILES
+        .iter()
+        .copied()
+        .filter(|(name, _)| ![PROTOCOLS, RUBRICS, PARTS].iter().any(|other| name.starts_with(other)))
 }
 
 /// The files directly in the folder `prefix`, which ends with a slash: their names without it, and their texts.

@@ -19,8 +19,8 @@ mod text;
 pub mod units;
 mod words;
 
-pub use node::{Entry, Node, Origin, Table, Val};
-pub use problem::{Problem, Problems, Source};
+pub use node::{Entry, Node, Origin, Source, Table, Val};
+pub use problem::{Problem, Problems};
 pub use read::{MAX_FILE_BYTES, parse, read, read_as};
 pub use reader::{Field, Key, Section, Sink, document_schema, key, table_schema};
 pub use set::{set, split_assignment, unset};

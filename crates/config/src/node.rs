@@ -5,23 +5,47 @@ use std::sync::Arc;
 
 use toml::de::{DeTable, DeValue};
 
-/// A position in the file or in a flag.
+/// The text of a document.
+#[derive(Clone, Debug, Default, PartialEq)]
+pub struct Source {
+    /// The file's name, as given by the user.
+    pub name: String,
+    /// The file's content.
+    pub text: String,
+}
+
+impl Source {
+    /// The text at `at`, in a file or a flag; empty if the range is invalid.
+    pub fn slice<'a>(&'a self, at: &'a Origin) -> &'a str {
+        let text = at.flag.as_deref().unwrap_or(&self.of(at).text);
+        text.get(at.range.clone()).unwrap_or_default()
+    }
+
+    /// The file that `at` is in: this one, or one that it includes.
+    pub fn of<'a>(&'a self, at: &'a Origin) -> &'a Source {
+        at.included.as_deref().unwrap_or(self)
+    }
+}
+
+/// A position in a file or in a flag.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Origin {
     /// The flag as typed (`--set load.rate=9`); `None`: the file.
     pub flag: Option<Arc<str>>,
+    /// The file, if it is not the document itself.
+    pub included: Option<Arc<Source>>,
     /// Byte range in the file or the flag.
     pub range: Range<usize>,
 }
 
 impl Origin {
     pub fn file(range: Range<usize>) -> Self {
-        Origin { flag: None, range }
+        Origin { flag: None, included: None, range }
     }
 
     /// A range of a flag's text.
     pub fn flag(text: &Arc<str>, range: Range<usize>) -> Self {
-        Origin { flag: Some(Arc::clone(text)), range }
+        Origin { flag: Some(Arc::clone(text)), included: None, range }
     }
 }
 
@@ -152,6 +176,22 @@ impl Node {
 }
 
 impl Table {
+    /// Notes that all of it comes from the included file `source`.
+    pub fn note_source(&mut self, source: &Arc<Source>) {
+        fn note(node: &mut Node, source: &Arc<Source>) {
+            node.at.included = Some(Arc::clone(source));
+            match &mut node.val {
+                Val::List(items) => items.iter_mut().for_each(|item| note(item, source)),
+                Val::Table(table) => table.note_source(source),
+                _ => {}
+            }
+        }
+        for entry in &mut self.entries {
+            entry.key_at.included = Some(Arc::clone(source));
+            note(&mut entry.node, source);
+        }
+    }
+
     /// Converts to a `toml` table, for writing.
     pub fn to_toml(&self) -> toml::Table {
         self.entries.iter().map(|entry| (entry.key.clone(), entry.node.to_toml())).collect()

@@ -5,27 +5,10 @@ use std::fmt;
 use annotate_snippets::renderer::DecorStyle;
 use annotate_snippets::{AnnotationKind, Group, Level, Origin as Place, Renderer, Snippet};
 
-use super::Origin;
+use super::{Origin, Source};
 
 /// The most mistakes that are shown; the rest is counted.
 const MAX_SHOWN: usize = 20;
-
-/// The text of a document.
-#[derive(Clone, Debug, Default)]
-pub struct Source {
-    /// The file's name, as given by the user.
-    pub name: String,
-    /// The file's content.
-    pub text: String,
-}
-
-impl Source {
-    /// The text at `at`, in the file or the flag; empty if the range is invalid.
-    pub fn slice<'a>(&'a self, at: &'a Origin) -> &'a str {
-        let text = at.flag.as_deref().unwrap_or(&self.text);
-        text.get(at.range.clone()).unwrap_or_default()
-    }
-}
 
 /// One mistake.
 #[derive(Clone, Debug, PartialEq)]
@@ -84,9 +67,10 @@ impl Problems {
         match &problem.at {
             Some(Origin { flag: Some(flag), .. }) => flag.to_string(),
             Some(at) => {
-                let before = &self.source.text[..underlined_range(&self.source.text, at).start];
+                let Source { name, text } = self.source.of(at);
+                let before = &text[..underlined_range(text, at).start];
                 let column = before.chars().rev().take_while(|c| *c != '\n').count() + 1;
-                format!("{}:{}:{column}", self.source.name, before.matches('\n').count() + 1)
+                format!("{name}:{}:{column}", before.matches('\n').count() + 1)
             }
             None => self.source.name.clone(),
         }
@@ -115,14 +99,14 @@ impl Problems {
         match &problem.at {
             None => group = group.element(Place::path(self.source.name.as_str())),
             Some(at) => {
-                let text = at.flag.as_deref().unwrap_or(&self.source.text);
+                let text = at.flag.as_deref().unwrap_or(&self.source.of(at).text);
                 let mark = AnnotationKind::Primary.span(underlined_range(text, at));
                 let mark = if problem.label.is_empty() { mark } else { mark.label(problem.label.as_str()) };
                 let snippet = Snippet::source(text).annotation(mark);
                 // A flag has no file name and no line number.
                 group = group.element(match &at.flag {
                     Some(_) => snippet.line_numbering(false),
-                    None => snippet.path(self.source.name.as_str()),
+                    None => snippet.path(self.source.of(at).name.as_str()),
                 });
             }
         }

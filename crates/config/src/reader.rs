@@ -53,7 +53,8 @@ impl<'a> Sink<'a> {
         let mut list = self.problems.into_inner();
         list.sort_by_key(|problem| {
             let at = problem.at.as_ref();
-            (at.is_some_and(|at| at.flag.is_some()), at.map(|at| at.range.start))
+            let file = at.and_then(|at| Some(at.included.as_ref()?.name.clone()));
+            (at.is_some_and(|at| at.flag.is_some()), file, at.map(|at| at.range.start))
         });
         match decoded {
             Some(decoded) if list.is_empty() => Ok(decoded),
@@ -388,8 +389,8 @@ impl<'a> Field<'a> {
             Some(offset) if !text.is_empty() => {
                 let start = self.node.at.range.start + offset;
                 Origin {
-                    flag: self.node.at.flag.clone(),
                     range: start + within.start..start + within.end.min(text.len()),
+                    ..self.node.at.clone()
                 }
             }
             _ => self.node.at.clone(),

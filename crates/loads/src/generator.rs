@@ -15,7 +15,7 @@ use crate::op::OpSpec;
 use crate::steps::Style;
 
 /// The smallest number written. In messages between nodes, smaller numbers could be timestamps or ports.
-pub(crate) const FIRST_NUMBER: i64 = 100_000;
+pub const FIRST_NUMBER: i64 = 100_000;
 
 /// An operation with its arguments.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -29,7 +29,7 @@ mod unique_ids;
 pub mod watch;
 
 pub use common::{Common, LIVE_KEYS};
-pub use generator::{CatchUp, Generator, Invoke, Settings, Turn, padding};
+pub use generator::{CatchUp, FIRST_NUMBER, Generator, Invoke, Settings, Turn, padding};
 pub use histories::history::Keys;
 pub use inputs::{Inputs, Values};
 pub use load::{Load, Replica};

@@ -112,7 +112,11 @@ impl Generator for Client {
         Invoke::new(&TRANSACT, &turn.key, Step::list(&self.last))
     }
 
-    fn completed(&mut self, _: &Invoke, outcome: Outcome, output: &Value) {
+    fn completed(&mut self, asked: &Invoke, outcome: Outcome, output: &Value) {
+        // A director has chosen its steps.
+        if self.last.is_empty() {
+            self.last = asked.op.steps(&asked.input);
+        }
         let reads = Step::all(output).unwrap_or_default().into_iter().filter(|step| !step.writes());
         let is_own = |value: &Value| self.last.iter().any(|step| step.value == *value);
         let newest = |read: Step| Some((read.values().into_iter().rfind(|it| !is_own(it))?, read.key));

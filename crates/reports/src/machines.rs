@@ -115,6 +115,12 @@ pub fn describe(MachineEvidence { node, seen, .. }: &MachineEvidence) -> Option<
         Seen::Clock { processes } => {
             format!("{} of {node} had that clock", counted_as(*processes, "process", "processes"))
         }
+        Seen::Processes { name, pids, were_killed } => {
+            let pids: Vec<String> = pids.iter().map(u32::to_string).collect();
+            let (name, how) =
+                (one_line(&clean(name), OUTPUT_WIDTH), if *were_killed { "killed" } else { "stopped" });
+            format!("{name} of {node} was {how} (pid {})", pids.join(", "))
+        }
         Seen::Wipe { files, bytes } => {
             format!("{node} lost {} with {}", counted(*files, "file"), counted(*bytes, "byte"))
         }

@@ -600,6 +600,9 @@ pub struct Failure {
     /// Whether it is a mistake of a checker or a model of the user.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub checker: bool,
+    /// Whether it is a mistake of the director.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub director: bool,
     /// Whether the disk of the results was full, which may have harmed the nodes and the history too.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub disk_full: bool,

@@ -33,7 +33,7 @@ pub struct Conclusion {
 /// Why a run is not valid, most important first.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 enum Ground {
-    /// The harness stopped a node because of a limit, the client program made a mistake, or the disk of the results was full.
+    /// The harness stopped a node because of a limit, the client program or the director made a mistake, or the disk of the results was full.
     /// A system need not survive these, and what follows from them cannot be told from its own errors.
     Disturbed,
     /// A node broke Maelstrom's protocol during the load. That holds whatever else went wrong.
@@ -62,7 +62,7 @@ impl Ground {
     }
 
     fn of(failure: &Failure) -> Self {
-        if failure.limit.is_some() || failure.client_program || failure.disk_full {
+        if failure.limit.is_some() || failure.client_program || failure.director || failure.disk_full {
             Ground::Disturbed
         } else if failure.slip {
             Ground::Slipped

@@ -54,6 +54,8 @@ impl ScheduledFault {
         let awaits_call = |demand: &Demand| matches!(demand, Demand::Unpowered { at_call: Some(_), .. });
         needs.extend((awaits_message || self.cuts_clients(nodes)).then_some(Capability::Messages));
         needs.extend(self.demands.iter().any(awaits_call).then_some(Capability::Folders));
+        let hits_process = self.demands.iter().any(|demand| matches!(demand, Demand::Process { .. }));
+        needs.extend(hits_process.then_some(Capability::Sandbox));
         needs
     }
 }

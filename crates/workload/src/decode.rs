@@ -27,6 +27,11 @@ pub(super) const KEYS: &[Key] = &[
     ),
     key("about", "a description in a sentence", sections::text_schema),
     key(
+        "include",
+        "files whose keys it has too: paths relative to it, or built-in names. They may use its variables",
+        || json!({ "anyOf": [sections::text_schema(), { "type": "array", "items": sections::text_schema() }] }),
+    ),
+    key(
         "seed",
         "the seed of all random choices: the same seed gives the same operations and faults (default: random; \
          it is printed and recorded)",
@@ -101,6 +106,9 @@ pub(super) const KEYS: &[Key] = &[
          validate --schedule --seed N` prints it",
         || table_schema(chaos::KEYS, &[]),
     ),
+    key("director", "a program of your own that decides on operations and faults while the run goes on", || {
+        table_schema(sections::director::KEYS, &["command"])
+    }),
     key(
         "matrix",
         "variables with a list of values each: the workload runs once per combination",
@@ -138,10 +146,19 @@ pub(super) const KEYS: &[Key] = &[
 pub(super) const REQUIRED: &[&str] = &["cluster", "client"];
 
 pub(super) fn decode_changed(
-    (source, mut root): (Source, Table),
+    (source, root): (Source, Table),
     path: &Path,
     overrides: &Overrides,
 ) -> Result<Workload, WorkloadErrors> {
+    let is_of_include =
+        |flag: &&String| flag.split(['=', '.']).next().is_some_and(|key| key.trim() == "include");
+    if let Some(flag) = overrides.sets.iter().chain(&overrides.unsets).find(is_of_include) {
+        let help = "put a variable in the file's name, such as \"{{ nemesis }}.toml\", and choose with --var";
+        let title =
+            format!("`{flag}` has no effect, as flags change a workload after its files are included");
+        return Err(WorkloadErrors::whole(&source.name, title, Some(help.to_owned())));
+    }
+    let (mut root, included) = super::include::resolve(&source, root, path, overrides)?;
     let mut problems = Vec::new();
     for path in &overrides.unsets {
         problems.extend(config::unset(&mut root, path).err());
@@ -161,7 +178,7 @@ pub(super) fn decode_changed(
         problems.extend(config::set(&mut root, set).err());
         sections::each_node::give_way(&mut root, set);
     }
-    for name in ["fault", "chaos", "request"].into_iter().filter(|_| overrides.ignores_faults) {
+    for name in ["fault", "chaos", "request", "director"].into_iter().filter(|_| overrides.ignores_faults) {
         // It need not be there.
         let _ = config::unset(&mut root, name);
     }
@@ -181,12 +198,14 @@ pub(super) fn decode_changed(
         root.fill(&[key("maelstrom", "", sections::text_schema).or("{}")]);
         root.table_mut("client").into_iter().for_each(|client| client.fill(maelstrom::CLIENT_DEFAULTS));
     }
+    // The first key has the default kinds.
+    let has_own_faults = root.table("chaos").is_some_and(|chaos| chaos.get("fault").is_some());
     for (table, keys) in [
         ("cluster", cluster::KEYS),
         ("client", client::KEYS),
         ("load", &load::KEYS[..]),
         ("maelstrom", maelstrom::KEYS),
-        ("chaos", chaos::KEYS),
+        ("chaos", &chaos::KEYS[usize::from(has_own_faults)..]),
         ("settle", sections::SETTLE),
     ] {
         root.table_mut(table).into_iter().for_each(|table| table.fill(keys));
@@ -199,6 +218,7 @@ pub(super) fn decode_changed(
         explain_fewer_nodes(&mut errors.list, &before, &now);
         errors
     })?;
+    workload.included = included;
     if workload.cluster.may_lose_tail && !overrides.ignores_faults {
         workload
             .cluster
@@ -366,6 +386,10 @@ fn decode_all(root: &Table, path: &Path, overrides: &Overrides, sink: &Sink<'_>)
     let settle = section(&top, "settle", sections::SETTLE, "").and_then(|section| sections::settle(&section));
     let declared = top.field("checkers").zip(vars.as_ref());
     let checkers = declared.map(|(field, vars)| sections::checkers::checkers(&field, vars, workload_dir));
+    let declared = top.field("director").zip(vars.as_ref());
+    let director =
+        declared.and_then(|(field, vars)| sections::director::director(&field, vars, workload_dir));
+    let directed = || director.iter().flat_map(|director| &director.faults).map(|kind| kind.name);
     // Also those with a mistake, which is told once.
     let own = root.table("checkers").into_iter().flat_map(|table| &table.entries).map(|entry| &*entry.key);
     let names: Vec<&str> = CHECKS.iter().map(|check| check.name).chain(own).collect();
@@ -395,18 +419,24 @@ fn decode_all(root: &Table, path: &Path, overrides: &Overrides, sink: &Sink<'_>)
     if let (Some(client), Some(load), Some(protocol)) = (&mut client, &load, protocol)
         && client.probe.is_none()
         && protocol.has("status")
-        && needs_status(root, load)
+        && (needs_status(root, load) || director.is_some())
     {
         client.probe = Some(default_probe(root));
     }
     if let Some((roster, protocol)) = roster.as_ref().zip(protocol) {
-        sections::nodes::refuse_protocol(&top, (roster, &faults), protocol);
+        sections::nodes::refuse_protocol(
+            &top,
+            roster,
+            faults.iter().map(|it| it.f).chain(directed()),
+            protocol,
+        );
     }
     let mut workload = Workload {
         name: name?,
         about: about.to_owned(),
         seed,
         file: path.to_owned(),
+        included: Vec::new(),
         is_from_flags: false,
         is_built_in: config::built_in::workloads().any(|(_, text)| text == sink.source.text),
         vars: vars?,
@@ -425,6 +455,7 @@ fn decode_all(root: &Table, path: &Path, overrides: &Overrides, sink: &Sink<'_>)
         settle: settle?,
         checks: checks?,
         checkers: checkers.unwrap_or_default(),
+        director,
         hints,
         matrix: matrix?,
         warnings,
@@ -434,6 +465,8 @@ fn decode_all(root: &Table, path: &Path, overrides: &Overrides, sink: &Sink<'_>)
     if let Some(protocol) = protocol {
         sections::unmet::check(&top, &workload, protocol);
     }
+    workload.traced.disk |= workload.does(Harm::LosesUnsynced) || workload.does(Harm::FailsDisk);
+    workload.traced.clock |= workload.does(Harm::MovesClock);
     if workload.does(Harm::LosesUnsynced) {
         workload.imply_recovery(CheckMode::Required);
     }

@@ -34,6 +34,7 @@ mod container;
 mod decode;
 pub mod fault;
 mod file;
+mod include;
 mod layout;
 mod operators;
 mod other_nodes;
@@ -49,6 +50,7 @@ mod vars;
 
 pub use command::{CommandError, OWN_FILE, Unresolved, find_command, resolve};
 pub use container::{Container, Content, Hook, Initial, Named, Volume};
+pub use include::map_words;
 pub use layout::{Layout, NodeFacts, PeerFacts, Situation, authority};
 pub use plain::PlainWorkload;
 pub use render::{
@@ -79,7 +81,7 @@ pub struct Overrides {
     pub seed: Option<u64>,
     /// The cell of `[matrix]` to use, one of [`Workload::cells`].
     pub cell: Vec<(String, String)>,
-    /// Whether `[[fault]]`, `[chaos]` and `[[request]]` are left out, whatever they say.
+    /// Whether `[[fault]]`, `[chaos]`, `[[request]]` and `[director]` are left out, whatever they say.
     pub ignores_faults: bool,
     /// The subcommand, if it does not work with every backend.
     pub started_by: Option<&'static Command>,
@@ -107,9 +109,28 @@ impl Workload {
         checks::find_beside(&self.checkers, name).is_some_and(|check| check.needs.contains(&need))
     }
 
+    /// The kinds of faults that its director may begin.
+    pub fn directed_kinds(&self) -> impl Iterator<Item = &'static str> {
+        self.director.iter().filter(|it| !it.skips_faults).flat_map(|it| &it.faults).map(|kind| kind.name)
+    }
+
+    /// The kind of each of its faults, and those of its director.
+    pub fn fault_kinds(&self) -> impl Iterator<Item = &'static str> {
+        self.faults.iter().map(|fault| fault.f).chain(self.directed_kinds())
+    }
+
+    /// Leaves the clients to the load. The nodes stay prepared for the director's faults.
+    pub fn remove_director(&mut self) {
+        if self.director.take().is_some() {
+            let mut settings: toml::Table = self.resolved.parse().unwrap_or_default();
+            settings.remove("director");
+            self.resolved = settings.to_string();
+        }
+    }
+
     /// Whether one of its faults does this to a machine.
     pub fn does(&self, harm: Harm) -> bool {
-        self.faults.iter().any(|fault| Harm::of(fault.f) == Some(harm))
+        self.fault_kinds().any(|kind| Harm::of(kind) == Some(harm))
     }
 
     /// The images of those nodes that run in one.
@@ -119,7 +140,7 @@ impl Workload {
 
     /// Whether one of its faults is this work.
     pub fn has(&self, work: Maintenance) -> bool {
-        self.faults.iter().any(|fault| Maintenance::of(fault.f) == Some(work))
+        self.fault_kinds().any(|kind| Maintenance::of(kind) == Some(work))
     }
 
     /// The nodes of each shard. Those of `[cluster]` and of the other groups with clients are one too. Empty without shards.
@@ -184,7 +205,8 @@ impl Workload {
             counted(self.roster.len(), "node"),
             counted(self.load.clients, "client"),
             show_duration(self.load.duration),
-            counted(self.faults.len(), "fault"),
+            counted(self.faults.len(), "fault")
+                + if self.director.is_some() { " and a director" } else { "" },
             counted(self.checks.len(), "check"),
             self.seed
         )
@@ -210,6 +232,8 @@ pub struct Workload {
     /// The seed in force: from `--seed`, from the file, or random.
     pub seed: u64,
     pub file: PathBuf,
+    /// The files that it includes. The name of a built-in one has no ending.
+    pub included: Vec<Arc<config::Source>>,
     /// Whether `harness maelstrom` has made it from its flags, so that the user has no file to change.
     pub is_from_flags: bool,
     /// Whether its text is that of a built-in workload, whose commands the user has not chosen.
@@ -246,6 +270,8 @@ pub struct Workload {
     pub checks: Vec<(String, CheckMode)>,
     /// `[checkers]`
     pub checkers: Vec<Checker>,
+    /// `[director]`
+    pub director: Option<Director>,
     /// `[hints]`, by kind of violation.
     pub hints: BTreeMap<String, String>,
     /// `[matrix]`, without the variables set by a flag or by [`Overrides::cell`].
@@ -256,6 +282,18 @@ pub struct Workload {
     pub assumed: Vec<String>,
     /// The file with overrides and defaults, as TOML: `workload.toml` in the results.
     pub resolved: String,
+}
+
+/// `[director]`
+#[derive(Clone, Debug)]
+pub struct Director {
+    /// Its command, its folder and its time limit.
+    pub program: Checker,
+    /// `operations`
+    pub has_operations: bool,
+    pub faults: Vec<&'static fault::kinds::FaultKind>,
+    pub skips_faults: bool,
+    pub after_heal: Option<Duration>,
 }
 
 /// `[[group]]`
@@ -392,7 +430,7 @@ pub struct ClusterSpec {
     /// `limits.log`: how much of a node's log is kept, in bytes.
     pub log_limit: u64,
     /// `forbid-in-log`: what no line of a node's output may match.
-    pub forbid_in_log: Vec<regex::Regex>,
+    pub forbid_in_log: Vec<LogRule>,
     /// `limits`: other resource limits of a node.
     pub limits: Limits,
     /// `uniform`: if a node delivers a message and crashes, the others must deliver it too.
@@ -470,6 +508,16 @@ impl ClusterSpec {
             None => first.saturating_add(u16::try_from(place).unwrap_or(u16::MAX)),
         }
     }
+}
+
+/// One entry of `forbid-in-log`.
+#[derive(Clone, Debug)]
+pub struct LogRule {
+    pub pattern: cluster::Pattern,
+    /// `None`: it is for the node's output.
+    pub file: Option<fault::files::FilePattern>,
+    /// Whether there need not be such a file.
+    pub is_optional: bool,
 }
 
 /// A file of `[cluster.files]`.

@@ -39,6 +39,17 @@ impl PlainWorkload {
         PlainWorkload { settings, faults: workload.faults.clone(), requests: workload.requests.clone() }
     }
 
+    /// Leaves it with no faults but its own: a director then only gives operations, if it has any.
+    pub fn skip_directed_faults(&mut self) {
+        let Some(director) = self.settings.get("director").filter(|it| it.get("faults").is_some()) else {
+            return;
+        };
+        match director.get("operations").and_then(Value::as_bool) {
+            Some(true) => self.set("director", "skip-faults", true),
+            _ => drop(self.settings.remove("director")),
+        }
+    }
+
     /// Sets a key of `[load]`.
     pub fn set_load(&mut self, key: &str, value: impl Into<Value>) {
         self.set("load", key, value);

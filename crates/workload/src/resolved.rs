@@ -55,6 +55,12 @@ pub(super) fn resolved(workload: &Workload, root: &Table, workload_dir: &Path) -
         table.into_iter().for_each(|table| _ = table.insert("dir".to_owned(), shown(&checker.dir)));
     }
 
+    if let Some((director, Value::Table(table))) =
+        workload.director.as_ref().zip(document.get_mut("director"))
+    {
+        table.insert("dir".to_owned(), shown(&director.program.dir));
+    }
+
     // Naming the default must not make it another workload, or a hunt would not resume.
     if let Some(Value::Table(table)) = document.get_mut("cluster")
         && cluster.file_system == tracer::FileSystem::default()

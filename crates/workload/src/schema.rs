@@ -12,13 +12,25 @@ use config::document_schema;
 /// [`Workload::load`](super::Workload::load).
 pub fn schema() -> Json {
     let about = "One scenario: a cluster, its clients' load, the faults and the checks.";
-    let mut schema = document_schema("harness workload", about, KEYS, REQUIRED);
+    let mut schema = document_schema("harness workload", about, KEYS, &[]);
     // Checkers bring their own names and kinds of violation.
     let only = |names: Vec<&str>| json!({ "propertyNames": { "enum": names } });
-    schema["if"] = json!({ "required": ["checkers"] });
+    schema["if"] = json!({ "anyOf": [{ "required": ["checkers"] }, { "required": ["include"] }] });
     schema["else"] = json!({ "required": ["checks"], "properties": {
         "checks": only(CHECKS.iter().map(|check| check.name).collect()),
         "hints": only(crate::sections::hints::keys().collect()),
     } });
+    // What must be there may come from an included file.
+    let mut whole = json!({ "required": REQUIRED });
+    for name in REQUIRED {
+        for rule in ["required", "oneOf", "anyOf"] {
+            if let Some(own) =
+                schema["properties"][name].as_object_mut().and_then(|table| table.shift_remove(rule))
+            {
+                whole["properties"][name][rule] = own;
+            }
+        }
+    }
+    schema["anyOf"] = json!([whole, { "required": ["include"] }]);
     schema
 }

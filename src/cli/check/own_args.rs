@@ -11,6 +11,9 @@ pub(super) struct OwnArgs {
     /// Judge with your own checker, a program that reads the operations and prints what it found
     #[arg(long, value_name = "COMMAND", conflicts_with_all = OF_BUILT_IN)]
     checker: Vec<String>,
+    /// What that checker gets besides the operations
+    #[arg(long, value_name = "WHAT", value_parser = Checker::SIGHTS, requires = "checker")]
+    sees: Vec<String>,
     /// Check linearizability against your own model, a program with an initial state and a step
     #[arg(long, value_name = "COMMAND", conflicts_with_all = OF_BUILT_IN)]
     model_command: Vec<String>,
@@ -55,6 +58,7 @@ impl OwnArgs {
             program.name = names.into_iter().find(is_free).unwrap_or_default();
             (program.about, program.role) = (role.promise(&program.name), role);
             program.timeout_ms = u64::try_from(timeout.as_millis()).unwrap_or(u64::MAX);
+            self.sees.iter().for_each(|sight| program.show(sight));
             programs.push(program);
         }
         Ok(programs)

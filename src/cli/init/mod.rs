@@ -51,6 +51,12 @@ enum Other {
         #[arg(value_name = "DIR", default_value = ".")]
         folder: PathBuf,
     },
+    /// Write a director, a program that decides on operations and faults while the run goes on, and a workload that uses it
+    Director {
+        /// The folder for the files
+        #[arg(value_name = "DIR", default_value = ".")]
+        folder: PathBuf,
+    },
     /// Write a test with operations, a model and a checker of its own: is a seat ever sold twice?
     Custom {
         /// The folder for the files
@@ -113,6 +119,7 @@ pub fn main(args: &InitArgs) -> Exit {
         (Some(Other::Client { language, folder }), _) => (folder, Start::of_client(*language)),
         (Some(Other::Storage { folder }), _) => (folder, Start::of_storage()),
         (Some(Other::Custom { folder }), _) => (folder, Start::of_custom()),
+        (Some(Other::Director { folder }), _) => (folder, Start::of_director()),
         // The command line has one of the two.
         (None, system) => (&args.folder, Start::of_system(system.unwrap_or(System::Lab2))),
     };
@@ -165,8 +172,16 @@ impl Start {
             name.rsplit_once('/')
                 .is_some_and(|(folder, _)| folder == set || Some(folder) == system.ungraded())
         };
-        let workloads = built_in::workloads()
-            .filter(is_written)
+        let workloads: Vec<_> = built_in::workloads().filter(is_written).collect();
+        let is_included = |(part, _): &(&str, &str)| {
+            part.starts_with(built_in::PARTS)
+                && workloads.iter().any(|(_, text)| text.contains(&format!("\"{part}\"")))
+        };
+        let parts = built_in::FILES.iter().copied().filter(is_included);
+        let workloads = workloads
+            .iter()
+            .copied()
+            .chain(parts)
             .map(|(name, text)| (built_in::path(name), for_starter(name, text, bundled)));
         let assignment = system.assignment().map(|(path, page)| (path.into(), without_links(page)));
         let files = [(PathBuf::from(NODE), starter.to_owned())]
@@ -206,6 +221,20 @@ impl Start {
                     The comments say where your system goes.",
             build: None,
             next: vec![vec!["try", WORKLOAD], vec!["run", WORKLOAD]],
+        }
+    }
+
+    fn of_director() -> Self {
+        const WORKLOAD: &str = "directed.toml";
+        let files = [
+            ("director.py", include_str!("director/director.py")),
+            (WORKLOAD, include_str!("director/directed.toml.in")),
+        ];
+        Self {
+            files: files.into_iter().map(|(path, text)| (path.into(), text.to_owned())).collect(),
+            about: "The director tests the bundled store, which passes.\nIts comments say what it can order.",
+            build: None,
+            next: vec![vec!["validate", WORKLOAD], vec!["run", WORKLOAD]],
         }
     }
 
@@ -253,8 +282,19 @@ fn for_starter(name: &str, text: &str, bundled: &str) -> String {
             let vars = vars.replace(&bundled, &format!("python3 {NODE}"));
             format!("{vars}   # --node '{bundled}' runs a correct node\n")
         }
+        // The copies can be edited, and the built-in parts cannot.
+        false if line.starts_with("include") => {
+            let up = "../".repeat(name.matches('/').count());
+            let path = |word: &str| {
+                if word.starts_with(built_in::PARTS) { format!("{up}{word}.toml") } else { word.to_owned() }
+            };
+            line.split('"').map(path).collect::<Vec<_>>().join("\"") + "\n"
+        }
         false => format!("{line}\n"),
     });
+    if name.starts_with(built_in::PARTS) {
+        return lines.collect();
+    }
     format!(
         "# `harness run {name}` runs this file. After a change, `harness validate {name}` checks it.\n\
          # `harness schema` describes every key.\n\n{}",

@@ -1,5 +1,7 @@
 //! Draws and changes plans. It knows where replicated systems are fragile in general, and nothing of any one of them.
 
+use std::time::Duration;
+
 use toml::Value;
 
 use super::plan::{Plan, Step, table};
@@ -11,6 +13,7 @@ use workload::fault::kinds::{Draw, FaultKind};
 use workload::fault::roles::Role;
 use workload::fault::target::Target;
 use workload::fault::when::When;
+use workload::fault::{ScheduledFault, chaos, single};
 
 /// Most failures need three events or fewer (Yuan et al., "Simple Testing Can Prevent Most Critical Failures", 2014).
 pub const MAX_STEPS: usize = 5;
@@ -48,8 +51,7 @@ pub fn covering(open: &[&'static FaultKind], turn: usize, scope: &Scope, rng: &m
 }
 
 fn disturbance(scope: &Scope, rng: &mut Rng) -> Plan {
-    let may_unseat =
-        scope.has_elections && scope.hits_any && scope.kinds.iter().any(|kind| silences(kind.name));
+    let may_unseat = scope.has_elections && scope.hits_any && scope.free.iter().any(|kind| silences(kind));
     if may_unseat && rng.below(4) > 0 {
         return succession(scope, rng);
     }
@@ -82,7 +84,7 @@ fn silencing(when: When, scope: &Scope, rng: &mut Rng) -> Step {
         _ => Role::Leader,
     };
     // A node that is cut off both ways leaves the most unfinished: its last messages do not arrive, and it goes on unaware.
-    let isolates = scope.permits("partition") && rng.below(3) > 0;
+    let isolates = scope.is_free("partition") && rng.below(3) > 0;
     loop {
         let step = step_at(when, role.name().to_owned(), scope, rng);
         if unseats(&step, scope) && (!isolates || step.value.get("isolate").is_some()) {
@@ -172,9 +174,19 @@ fn step_of(kind: &FaultKind, when: When, target: String, scope: &Scope, rng: &mu
     let is_misplaced = Maintenance::of(kind.name).is_some() && scope.backends.contains(&target);
     let target = if is_misplaced { "one".to_owned() } else { target };
     let mut draw = Draw::new(&scope.nodes, Rng::new(rng.bits(), "step"));
-    let effect = (kind.draw)(&mut draw, decoded(&target, scope)).expand(&mut draw);
-    let mut value = effect.value;
+    let (target, mut value, out) = match as_written(kind, scope, rng) {
+        // What takes a majority by its own target may do so at any time.
+        Some(fault) => {
+            let out = if chaos::takes_majority(&fault, &scope.nodes) { 0 } else { nodes_out(&fault.demands) };
+            (fault.target.join(" "), fault.written.value, out)
+        }
+        None => {
+            let effect = (kind.draw)(&mut draw, decoded(&target, scope)).expand(&mut draw);
+            (target, effect.value, nodes_out(&effect.demands))
+        }
+    };
     if Harm::of(kind.name) == Some(Harm::LosesUnsynced)
+        && scope.is_free(kind.name)
         && rng.below(2) == 0
         && scope.offer.has(Capability::Folders)
     {
@@ -191,8 +203,20 @@ fn step_of(kind: &FaultKind, when: When, target: String, scope: &Scope, rng: &mu
         kind: kind.name.to_owned(),
         target,
         value,
-        out: nodes_out(&effect.demands),
+        out,
     }
+}
+
+/// One of the `[[chaos.fault]]`s of this kind: always, if the workload has the kind in no other way.
+fn as_written(kind: &FaultKind, scope: &Scope, rng: &mut Rng) -> Option<ScheduledFault> {
+    let own: Vec<_> = scope.written.iter().filter(|fault| fault.contains_key(kind.name)).collect();
+    if own.is_empty() || scope.is_free(kind.name) && rng.below(2) == 0 {
+        return None;
+    }
+    let value = rng.pick(&own)?.get(kind.name)?.clone();
+    let lasting = (!kind.is_permanent()).then(|| ("for", "1s".into()));
+    let keys = table([(kind.name, value), ("optional", true.into())].into_iter().chain(lasting));
+    single::decode(keys, &scope.nodes, Duration::ZERO, rng.bits()).ok()
 }
 
 /// Mostly the node on which the moment depends.
@@ -235,7 +259,7 @@ fn lasts_ms(scope: &Scope, rng: &mut Rng) -> u64 {
 /// Longer than the time between two status probes, and far shorter than the timeouts of elections.
 fn delay_ms(scope: &Scope, rng: &mut Rng) -> u64 {
     let most_ms = (scope.election_ms() / 12).clamp(50, 100);
-    if scope.permits("delay") { rng.between(most_ms / 2, most_ms) } else { 0 }
+    if scope.is_free("delay") { rng.between(most_ms / 2, most_ms) } else { 0 }
 }
 
 /// One of `choices`, which are not empty, by their weights.

@@ -121,8 +121,13 @@ impl Plan {
 /// A schedule of `[chaos]` with the same kinds, targets and durations of faults as `like`, and about its length.
 pub fn random(scope: &Scope, like: &Schedule, rng: &mut Rng) -> Schedule {
     let every_ms = (scope.longest_ms / rng.between(3, 10)).max(10);
+    let free: Vec<_> = scope.kinds.iter().map(|kind| kind.name).filter(|kind| scope.is_free(kind)).collect();
+    // The load is too short for their own durations.
+    let without_time =
+        |fault: &Table| Table::from_iter(fault.clone().into_iter().filter(|(key, _)| key != "for"));
     let chaos = [
-        ("faults", scope.kinds.iter().map(|kind| kind.name).collect::<Vec<_>>().into()),
+        ("faults", free.into()),
+        ("fault", scope.written.iter().map(without_time).collect::<Vec<_>>().into()),
         ("targets", scope.all_targets().into()),
         ("every", time(every_ms)),
         ("for", vec![time(scope.longest_ms / 10), time(scope.longest_ms)].into()),
@@ -130,7 +135,11 @@ pub fn random(scope: &Scope, like: &Schedule, rng: &mut Rng) -> Schedule {
     ];
     Schedule {
         duration_ms: like.duration_ms.max(scope.longest_ms + QUIET_MS),
-        faults: ("chaos", table(chaos).into()),
+        faults: (
+            "chaos",
+            table(chaos.into_iter().filter(|(_, it)| it.as_array().is_none_or(|list| !list.is_empty())))
+                .into(),
+        ),
     }
 }
 

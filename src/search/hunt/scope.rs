@@ -6,12 +6,12 @@ use toml::{Table, Value};
 
 use checks::{Capability, Offer};
 use config::units;
-use histories::history::{Harm, Impact, Maintenance};
+use histories::history::{Harm, Impact};
 use workload::Workload;
 use workload::fault::kinds::{self, FaultKind};
 use workload::fault::roster::Roster;
 use workload::fault::target::{WORDS, minority};
-use workload::fault::{Demand, ScheduledFault, Work, chaos};
+use workload::fault::{Demand, Work, chaos};
 
 /// For a workload without faults; the same as those of `[chaos]`.
 const DEFAULT_KINDS: [&str; 4] = ["kill", "pause", "partition", "delay"];
@@ -25,6 +25,10 @@ pub struct Scope {
     pub offer: Offer,
     /// At least one.
     pub kinds: Vec<&'static FaultKind>,
+    /// The keys of each `[[chaos.fault]]`.
+    pub written: Vec<Table>,
+    /// The kinds that may have other targets and settings than those.
+    pub free: Vec<String>,
     /// Names of nodes and words, as in `targets` of `[chaos]`; at least one.
     pub targets: Vec<String>,
     /// The nodes without clients that may be hit besides. They may hold the data, and no word but `all` means them.
@@ -53,32 +57,34 @@ impl Scope {
         let mut names = chaos("faults");
         // A workload that asks for one wrong clock or damaged file does not promise to survive any other.
         let is_general = |name: &&str| Harm::of(name).is_none_or(|harm| harm == Harm::LosesUnsynced);
-        names.extend(workload.faults.iter().map(|fault| fault.f).filter(is_general).map(str::to_owned));
-        let leaves = names.iter().any(|name| Maintenance::of(name) == Some(Maintenance::Leave));
+        let written = settings.get("chaos").and_then(|chaos| chaos.get("fault")?.as_array());
+        let written: Vec<Table> =
+            written.into_iter().flatten().filter_map(Value::as_table).cloned().collect();
+        let is_written = |name: &str| written.iter().any(|fault| fault.contains_key(name));
+        let fixed = || workload.faults.iter().filter(|fault| !(fault.drawn && is_written(fault.f)));
+        let directed = workload.director.iter().flat_map(|it| &it.faults).map(|kind| kind.name);
+        names.extend(fixed().map(|fault| fault.f).chain(directed).filter(is_general).map(str::to_owned));
+        let leaves = is_written("leave") || names.iter().any(|name| name == "leave");
         names.retain(|name| {
             kinds::find(name).is_some_and(|kind| chaos::lacking(kind, &nodes, leaves).is_none())
         });
         let offer = workload.offer();
-        if names.is_empty() && offer.has(Capability::Processes) {
+        let has_none = names.is_empty() && written.is_empty();
+        if has_none && offer.has(Capability::Processes) {
             names.extend(DEFAULT_KINDS.map(str::to_owned));
-        } else if names.is_empty() && !nodes.commands.is_empty() && !workload.is_built_in {
+        } else if has_none && !nodes.commands.is_empty() && !workload.is_built_in {
             names.push("run".to_owned());
         }
         let is_meant = |kind: &&FaultKind| {
-            names.iter().any(|name| name == kind.name) && (nodes.len() > 1 || !kind.is_on_links())
+            (is_written(kind.name) || names.iter().any(|name| name == kind.name))
+                && (nodes.len() > 1 || !kind.is_on_links())
         };
         let kinds = kinds::FAULTS.iter().copied().filter(is_meant).collect();
 
         let mut targets = chaos("targets");
         if targets.is_empty() {
             targets.push("one".to_owned());
-            let takes_majority = |fault: &ScheduledFault| match nodes_out(&fault.demands) {
-                0 => false,
-                // Its nodes have their turns one after the other.
-                _ if Maintenance::of(fault.f).is_some() => false,
-                out => out > minority(members) || fault.target == ["followers"],
-            };
-            if minority(members) == 0 || workload.faults.iter().any(takes_majority) {
+            if minority(members) == 0 || fixed().any(|fault| chaos::takes_majority(fault, &nodes)) {
                 targets.push("all".to_owned());
             }
         }
@@ -95,7 +101,7 @@ impl Scope {
             }
         }
 
-        let written = workload.faults.iter().filter_map(|fault| Some(fault.until?.saturating_sub(fault.at)));
+        let lengths = workload.faults.iter().filter_map(|fault| Some(fault.until?.saturating_sub(fault.at)));
         let longest = match chaos("for").last().and_then(|text| units::duration(text).ok()) {
             Some(longest) => longest,
             // A leader must be away for long enough to be replaced.
@@ -103,7 +109,7 @@ impl Scope {
                 .cluster
                 .elect_within
                 .map_or_else(
-                    || written.max().unwrap_or_default().min(2 * DEFAULT_LONGEST),
+                    || lengths.max().unwrap_or_default().min(2 * DEFAULT_LONGEST),
                     |within| within * 3 / 5,
                 )
                 .max(DEFAULT_LONGEST),
@@ -120,6 +126,8 @@ impl Scope {
                 .collect(),
             nodes,
             kinds,
+            written,
+            free: names,
             targets,
             hits_any,
             may_lose_majority,
@@ -138,6 +146,11 @@ impl Scope {
         self.longest_ms / 3
     }
 
+    /// Whether a fault of this kind may have any target and settings.
+    pub fn is_free(&self, kind: &str) -> bool {
+        self.permits(kind) && self.free.iter().any(|free| free == kind)
+    }
+
     pub fn permits(&self, kind: &str) -> bool {
         self.kinds.iter().any(|permitted| permitted.name == kind)
     }
@@ -151,7 +164,7 @@ pub fn silences(kind: &str) -> bool {
 /// How many nodes these demands take out of service.
 pub fn nodes_out(demands: &[Demand]) -> usize {
     let is_out = |demand: &&Demand| match demand {
-        Demand::Down { .. } | Demand::Paused { .. } => true,
+        Demand::Down { .. } | Demand::Paused { .. } | Demand::Process { .. } => true,
         Demand::Maintained { work, .. } => matches!(work, Work::Leave | Work::Upgrade(_)),
         // A node may end when its disk fails.
         Demand::Disk { disk, .. } => disk.syncs_fail || disk.is_full,

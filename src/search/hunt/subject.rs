@@ -25,6 +25,7 @@ impl Subject {
     /// `base` is the [portable](crate::search::source::portable) form of `workload`.
     pub fn of(workload: &Workload, mut base: PlainWorkload) -> Self {
         let scope = Scope::of(workload);
+        base.skip_directed_faults();
         let written = base.clone();
         base.faults.clear();
         base.settings.remove("seed");
@@ -85,7 +86,8 @@ impl Subject {
             checks.retain(|name, _| !["crashes", "same-reads"].contains(&name));
         }
         base.settings.remove("hints");
-        Rng::new(0, &format!("{base} {kinds:?} {targets:?} {longest_ms} {is_random}")).bits()
+        let written: String = self.scope.written.iter().map(ToString::to_string).collect();
+        Rng::new(0, &format!("{base} {kinds:?} {targets:?} {longest_ms} {is_random}{written}")).bits()
     }
 
     /// The workload with this schedule. It is decoded like a user's, so what a hunt runs can be written and run again.

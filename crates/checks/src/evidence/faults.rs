@@ -62,7 +62,18 @@ pub(super) fn entries(run: &Run) -> Vec<Entry> {
         };
         Some(Entry::new(Because::Fault, format!("`{f}` meets the load"), seen))
     };
-    histories::sorted(faults.iter().map(|(fault, _)| &*fault.f)).into_iter().filter_map(entry).collect()
+    let directed = run.directs_from.map(|first| {
+        let seen = tested()
+            .find(|fault| fault.id >= first)
+            .map(|it| Vec::from_iter(met(run, it).map(|op| op.index)));
+        let why = "the director began no fault that met the load, although it has `faults`";
+        Entry::new(Because::Fault, "a fault of the director meets the load", seen.ok_or(why.to_owned()))
+    });
+    histories::sorted(faults.iter().map(|(fault, _)| &*fault.f))
+        .into_iter()
+        .filter_map(entry)
+        .chain(directed)
+        .collect()
 }
 
 fn sentence(first: &Fault, why: Untested, more: usize) -> String {

@@ -3,11 +3,12 @@
 use std::io::{self, Write};
 
 use serde::Serialize;
-use serde_json::Value as Json;
+use serde_json::{Value as Json, json};
 
 use crate::Run;
 use histories::history::calls::{Call, Calls};
-use histories::history::{Delivery, History, Op, Outcome, Phase, Version};
+use histories::history::checker::Checker;
+use histories::history::{Delivery, Fault, History, Op, Outcome, Phase, Version};
 
 /// What a program judges.
 #[derive(Clone, Copy)]
@@ -39,9 +40,28 @@ struct Line<'h> {
 
 impl Subject<'_, '_> {
     /// Writes all lines, in the order of invocation.
-    pub fn write_lines(self, out: impl Write) -> io::Result<()> {
+    pub fn write_lines(self, checker: &Checker, out: impl Write) -> io::Result<()> {
         let mut out = io::BufWriter::with_capacity(1 << 16, out);
-        let mut write = |line: Line| {
+        let (faults, failed_outputs) = match self {
+            Subject::Run(run) => (
+                run.history
+                    .faults
+                    .iter()
+                    .filter(|_| checker.sees_faults)
+                    .map(|it| (it.began_ns, of_fault(run, it)))
+                    .collect(),
+                run.failed_outputs.filter(|_| checker.sees_failed_outputs),
+            ),
+            Subject::Operations(_) => (Vec::new(), None),
+        };
+        let mut faults = faults.into_iter().peekable();
+        let mut write = |mut line: Line| {
+            while let Some((_, fault)) = faults.next_if(|(began_ns, _)| *began_ns < line.invoked_ns) {
+                writeln!(out, "{fault}")?;
+            }
+            if let Some(output) = failed_outputs.and_then(|all| all.get(&line.index)) {
+                line.output = output.clone();
+            }
             serde_json::to_writer(&mut out, &line)?;
             out.write_all(b"\n")
         };
@@ -60,6 +80,7 @@ impl Subject<'_, '_> {
                 deliveries.try_for_each(|delivery| write(of_delivery(history, delivery)))?;
             }
         }
+        faults.try_for_each(|(_, fault)| writeln!(out, "{fault}"))?;
         out.flush()
     }
 
@@ -112,6 +133,18 @@ fn of_op<'h>(history: &History, op: &'h Op) -> Line<'h> {
         version: op.version.as_ref().map(Version::to_json),
         error: op.error.as_deref(),
     }
+}
+
+/// It has the members of a [`Line`].
+fn of_fault(run: &Run, fault: &Fault) -> Json {
+    let seen: Vec<_> = run.machines.iter().filter(|evidence| evidence.of_fault == fault.id).collect();
+    json!({
+        "index": null, "process": null, "node": null, "f": &*fault.f, "key": null,
+        "input": { "label": fault.label, "target": fault.target, "links": fault.links() },
+        "output": { "took_effect": fault.took_effect, "seen": seen },
+        "type": "fault", "invoked_ns": fault.began_ns, "returned_ns": fault.ended_ns,
+        "phase": phase(run.history, fault.began_ns), "version": null, "error": fault.evidence.why_not,
+    })
 }
 
 fn of_delivery<'h>(history: &History, delivery: &'h Delivery) -> Line<'h> {

@@ -25,7 +25,7 @@ fn record() -> RunRecord {
 
 fn lines(subject: Subject) -> Vec<Json> {
     let mut text = Vec::new();
-    subject.write_lines(&mut text).unwrap();
+    subject.write_lines(&Default::default(), &mut text).unwrap();
     String::from_utf8(text).unwrap().lines().map(|line| serde_json::from_str(line).unwrap()).collect()
 }
 

@@ -37,6 +37,8 @@ pub struct Answer {
     pub claim: Option<Box<Claim>>,
     /// A readable reason if the outcome is not `ok`.
     pub error: Option<String>,
+    /// What a client program has returned although the outcome is not `ok`.
+    pub failed_output: Option<Box<Value>>,
     /// The body (at most 512 characters) of an answer that was not understood.
     pub raw: Option<String>,
     /// The node does not support the operation: a snapshot must be assembled from reads, the leader is unknown, and a
@@ -94,6 +96,7 @@ impl Answer {
             entries: None,
             claim: None,
             error: None,
+            failed_output: None,
             raw: None,
             unsupported: false,
             status: None,
@@ -102,6 +105,15 @@ impl Answer {
             refused: false,
             answered: false,
             is_session_lost: false,
+        }
+    }
+
+    /// What it returned, as a checker sees it.
+    pub fn output(&self) -> Value {
+        match &self.entries {
+            _ if self.outcome != Outcome::Ok => self.failed_output.as_deref().cloned().unwrap_or_default(),
+            Some(entries) => Value::from_json(&entries.iter().map(|entry| entry.value.to_json()).collect()),
+            None => self.value.clone(),
         }
     }
 

@@ -50,7 +50,7 @@ impl ManualClient {
         op.steps(value).iter().for_each(|step| targets.note_manual_key(&step.key));
         let permit = target.permit().await;
         targets.begin(op, self.place, key, asked, targets.live.scheduled_until());
-        targets.recorder.invoke(asked);
+        let index = targets.recorder.invoke(asked);
         let began = Instant::now();
         let token = self.token.as_deref().unwrap_or_default();
         let request =
@@ -58,6 +58,7 @@ impl ManualClient {
         let (mut answer, exchange) = self.client.perform_openly(&request, targets.timeout).await;
         drop(permit);
         targets.recorder.complete(asked, answer.completion());
+        answer.failed_output.iter().for_each(|output| _ = targets.recorder.failed_output(index, output));
         targets.end(op, self.place, key, value, &answer, began.elapsed());
         if let Some(token) = answer.token.take() {
             self.token = Some(token);

@@ -11,6 +11,7 @@
 
 mod binary;
 mod clock;
+mod directed;
 mod finals;
 mod leaders;
 mod live;
@@ -29,13 +30,14 @@ mod written;
 
 pub(crate) use binary::is_binary;
 pub use clock::{LoadClock, LoadSpeed};
+pub use directed::{Completed, Listener, Order};
 pub use finals::{Extent, FinalOperations};
 pub use leaders::Leaders;
 pub use live::{Counts, Live, LoadStats, NodeStats, Sample, SessionState};
 pub use manual::ManualClient;
 pub use plan::{Numbers, Plan, Planned, Stream};
 pub use probe::Prober;
-pub use session::run;
+pub use session::{run, run_directed};
 pub use single::{RequestRefusal, SingleRequest};
 pub use spec::{Gaps, LoadSpec, Route, UNSCHEDULED_PERIOD};
 pub use status::StatusWatch;

@@ -13,6 +13,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::Duration;
 
+use super::directed::Order;
 use super::spec::{Gaps, LoadSpec, Route, UNSCHEDULED_PERIOD};
 use histories::history::{Outcome, Value};
 use histories::seed::Rng;
@@ -175,6 +176,10 @@ impl Plan {
     /// The style of transactions.
     pub fn style(&self) -> Style {
         self.spec.style
+    }
+
+    pub(super) fn values(&self) -> loads::Values {
+        self.spec.inputs.values
     }
 
     /// Number of clients.
@@ -441,6 +446,11 @@ impl Stream {
 
     /// The next operation.
     pub fn next_planned(&mut self) -> Planned {
+        self.next_ordered(Order::default())
+    }
+
+    /// The next operation, with all that `order` leaves open drawn as usual. The generator may choose another operation or key.
+    pub(super) fn next_ordered(&mut self, order: Order) -> Planned {
         let (at, number) = (self.plan.common_time().unwrap_or_else(|| self.next_at()), self.number);
         let Draws { mut weight, slot, more_slots, move_by, once } = self.draw();
         let plan = &self.plan;
@@ -449,7 +459,7 @@ impl Stream {
             weight = weight.saturating_sub(u64::from(*own));
             here
         });
-        let is_burst = plan.burst > 1;
+        let is_burst = plan.burst > 1 || order.key.is_some();
         let unique = plan.skipped + number;
         plan.used.fetch_max(unique + 1, Ordering::Relaxed);
         let offered =
@@ -457,14 +467,19 @@ impl Stream {
         let mut own_key = offered.as_ref().map(|(_, key)| Arc::clone(key));
         // All operations of a burst have the same key.
         let key = own_key.take_if(|_| is_burst).unwrap_or_else(|| plan.key(plan.era(slot, at), slot));
-        let Invoke { op, key, input, elsewhere } = self.generator.next(Turn {
-            op: drawn.map_or(plan.spec.kind.ops[0], |place| plan.mix[place].0),
-            key,
-            more_keys: more_slots.into_iter().map(|slot| plan.key(plan.era(slot, at), slot)).collect(),
-            own_key,
-            is_burst,
-            number: unique * u64::from(plan.clients) + u64::from(self.client) + 1,
-        });
+        let key = order.key.unwrap_or(key);
+        let op = order.op.unwrap_or_else(|| drawn.map_or(plan.spec.kind.ops[0], |place| plan.mix[place].0));
+        let Invoke { op, key, input, elsewhere } = match order.value {
+            Some(input) => Invoke { op, key, input, elsewhere: false },
+            None => self.generator.next(Turn {
+                op,
+                key,
+                more_keys: more_slots.into_iter().map(|slot| plan.key(plan.era(slot, at), slot)).collect(),
+                own_key,
+                is_burst,
+                number: unique * u64::from(plan.clients) + u64::from(self.client) + 1,
+            }),
+        };
         if let Some((place, _)) = offered.filter(|(_, offered)| *offered == key) {
             plan.used_own_keys[place].store(true, Ordering::Relaxed);
         }
@@ -480,7 +495,7 @@ impl Stream {
             op,
             key,
             value: input,
-            node: (node + usize::from(elsewhere)) % plan.nodes,
+            node: order.node.unwrap_or((node + usize::from(elsewhere)) % plan.nodes),
             route,
         }
     }

@@ -4,12 +4,15 @@ use std::sync::Arc;
 use std::task::{Context, Poll};
 use std::time::{Duration, Instant};
 
+use tokio::sync::mpsc::UnboundedReceiver;
 use tokio::sync::watch;
 use tokio::task::JoinSet;
 
 use super::clock::LoadClock;
+use super::directed::{Completed, Order};
 use super::live::{LoadStats, SessionState};
 use super::plan::{Plan, Planned, Stream};
+use super::single::SingleRequest;
 use super::spec::Route;
 use super::targets::Targets;
 use crate::client::{Answer, Client, Request};
@@ -33,12 +36,29 @@ pub async fn run(
     clock: impl Into<LoadClock>,
     stop: watch::Receiver<bool>,
 ) -> LoadStats {
-    let (begun, clock) = (Instant::now(), clock.into());
+    let end = plan.duration();
+    run_directed(plan, targets, (clock.into(), end), stop, Vec::new()).await
+}
+
+/// Like [`run`], until `end`. A client that has `orders` performs only these. Clients go on where an earlier load has ended.
+pub async fn run_directed(
+    plan: Arc<Plan>,
+    targets: Arc<Targets>,
+    (clock, end): (LoadClock, Duration),
+    stop: watch::Receiver<bool>,
+    orders: Vec<UnboundedReceiver<Order>>,
+) -> LoadStats {
+    let (begun, is_directed, mut orders) = (Instant::now(), !orders.is_empty(), orders.into_iter());
     targets.live.begin_sessions(plan.clients());
     let mut clients = JoinSet::new();
     for client in 0..plan.clients() {
-        let session = Session::new(client, &plan, &targets, clock.clone(), stop.clone());
-        clients.spawn(session.run());
+        let mut session =
+            Session { end, ..Session::new(client, &plan, &targets, clock.clone(), stop.clone()) };
+        if let Some(earlier) = targets.ended_clients.lock().remove(&client).filter(|_| is_directed) {
+            (session.stream, session.process) = earlier;
+            session.begin_anew();
+        }
+        clients.spawn(session.run(orders.next()));
     }
     let mut last_issue = begun;
     while let Some(ended) = clients.join_next().await {
@@ -49,7 +69,7 @@ pub async fn run(
         }
     }
     // Waiting for the last answers does not lower the rate.
-    targets.live.stats(plan.rate(), last_issue - begun)
+    targets.live.stats(if is_directed { 0.0 } else { plan.rate() }, last_issue - begun)
 }
 
 /// One client, with all its successive processes.
@@ -59,6 +79,8 @@ pub(super) struct Session {
     targets: Arc<Targets>,
     pub stream: Stream,
     clock: LoadClock,
+    /// When it sends no more, by that clock.
+    end: Duration,
     stop: watch::Receiver<bool>,
     pub process: u64,
     /// Connections by node, opened when needed.
@@ -85,6 +107,7 @@ impl Session {
             plan: Arc::clone(plan),
             targets: Arc::clone(targets),
             clock,
+            end: plan.duration(),
             stop,
             process: u64::from(client),
             clients: targets.list.iter().map(|_| None).collect(),
@@ -95,14 +118,25 @@ impl Session {
     }
 
     /// Performs operations until the end; returns when the last one could have been invoked.
-    async fn run(mut self) -> Instant {
+    async fn run(mut self, mut orders: Option<UnboundedReceiver<Order>>) -> Instant {
         let paced = self.plan.rate() > 0.0;
         let period = self.plan.period();
-        let end = self.plan.duration();
+        let (end, mut last_node) = (self.end, None);
         while !self.is_over() {
+            let mut order = None;
+            if let Some(orders) = &mut orders {
+                if orders.is_empty() {
+                    self.targets.recorder.flush();
+                }
+                order = tokio::select! {
+                    biased;
+                    () = over(&mut self.stop, &mut self.clock, end) => break,
+                    Some(order) = orders.recv() => Some(order),
+                };
+            }
             if paced {
                 let missed = self.skip_missed(period);
-                self.targets.live.skipped(missed);
+                self.targets.live.skipped(if order.is_some() { 0 } else { missed });
                 let slot = self.stream.next_at();
                 if !self.sleep_until(slot.min(end)).await || slot >= end {
                     break;
@@ -118,6 +152,16 @@ impl Session {
                 // would look concurrent.
                 tokio::task::yield_now().await;
             }
+            if let Some(order) = order {
+                if let Err(why) = self.obey(order, &mut last_node, paced).await {
+                    self.targets
+                        .listener
+                        .get()
+                        .into_iter()
+                        .for_each(|listener| listener.0(self.client, Err(why.clone())));
+                }
+                continue;
+            }
             let mut next = Some(self.stream.next_planned());
             while let Some(planned) = next {
                 let Some(answer) = self.perform(&planned, paced).await else { break };
@@ -126,16 +170,48 @@ impl Session {
             }
         }
         self.targets.recorder.flush();
-        if paced && self.clock.elapsed() >= end {
+        if paced && orders.is_none() && self.clock.elapsed() >= end {
             let last = end.saturating_sub(Duration::from_nanos(1));
             let missed = slots_passed(self.stream.next_at(), last, period);
             self.targets.live.skipped(missed.map_or(0, |passed| passed + 1));
         }
-        if self.client == 0 {
-            *self.targets.first_client.lock() = Some((self.stream, self.process));
-        }
+        self.targets.ended_clients.lock().insert(self.client, (self.stream, self.process));
         let now = Instant::now();
         self.clock.instant(end).map_or(now, |end| end.min(now))
+    }
+
+    /// Performs one order of a director; the error says why it must not be.
+    async fn obey(&mut self, order: Order, last_node: &mut Option<usize>, paced: bool) -> Result<(), String> {
+        let (key, has_value, node) = (order.key.clone(), order.value.is_some(), order.node);
+        let mut planned = self.stream.next_ordered(order);
+        if key.as_ref().is_some_and(|key| *key != planned.key) {
+            return Err(format!(
+                "the load `{}` has chosen the key {} by itself: expected no `key`",
+                self.plan.kind(),
+                planned.key
+            ));
+        }
+        let request =
+            SingleRequest { op: planned.op, key: Arc::clone(&planned.key), value: planned.value.clone() };
+        self.targets.unique.claim(&request, self.plan.kind(), self.plan.values())?;
+        key.iter().for_each(|key| self.targets.note_manual_key(key));
+        if has_value {
+            planned.op.steps(&planned.value).iter().for_each(|step| self.targets.note_manual_key(&step.key));
+        }
+        // What a session is promised by its node, no other node has promised it.
+        if planned.route == Route::Sticky
+            && last_node.replace(planned.node).is_some_and(|last| last != planned.node)
+        {
+            self.begin_anew();
+        }
+        // It is not sent on to another node.
+        if node.is_some() && planned.route != Route::Sticky {
+            planned.route = Route::Roaming;
+        }
+        if let Some(answer) = self.perform(&planned, paced).await {
+            self.stream.completed(planned, answer.outcome, &answer.value);
+        }
+        Ok(())
     }
 
     /// Skips all past slots except the latest; returns how many.
@@ -170,7 +246,7 @@ impl Session {
         let permit = tokio::select! {
             biased;
             permit = target.permit_or(|| targets.recorder.flush()) => permit,
-            () = over(&mut self.stop, &mut self.clock, self.plan.duration()) => return None,
+            () = over(&mut self.stop, &mut self.clock, self.end) => return None,
         };
         let named = op.has_key.then_some(&**key);
         let asked = RecordedRequest {
@@ -181,10 +257,9 @@ impl Session {
             node: targets.recorded_node(first),
         };
         targets.begin(op, first, key, asked, planned.at);
-        if paced {
-            targets.recorder.invoke(asked);
-        } else {
-            let index = targets.recorder.invoke_deferred(asked);
+        let index =
+            if paced { targets.recorder.invoke(asked) } else { targets.recorder.invoke_deferred(asked) };
+        if !paced {
             let_ready_tasks_run().await;
             targets.recorder.flush_through(index);
         }
@@ -202,6 +277,20 @@ impl Session {
             targets.recorder.complete_deferred(asked, answer.completion());
         }
         targets.end(op, place, key, value, &answer, began.elapsed());
+        answer.failed_output.iter().for_each(|output| _ = targets.recorder.failed_output(index, output));
+        if let Some(listener) = targets.listener.get() {
+            let request = SingleRequest { op, key: Arc::clone(key), value: value.clone() };
+            let Answer { outcome, ref error, .. } = answer;
+            let completed = Completed {
+                process: self.process,
+                node: place,
+                request,
+                outcome,
+                output: answer.output(),
+                error: error.clone(),
+            };
+            listener.0(self.client, Ok(completed));
+        }
         let longer = self.back_off.map_or(FIRST_BACK_OFF, |pause| LONGEST_BACK_OFF.min(2 * pause));
         self.back_off = answer.refused.then_some(longer);
         let outcome = Some(answer.outcome);
@@ -304,7 +393,7 @@ impl Session {
 
     fn is_over(&self) -> bool {
         let stopped = *self.stop.borrow() || self.targets.recorder.is_full();
-        stopped || self.clock.elapsed() >= self.plan.duration()
+        stopped || self.clock.elapsed() >= self.end
     }
 
     /// Sleeps; returns false if the run was stopped in the meantime.

@@ -44,6 +44,54 @@ impl SingleRequest {
     /// There is no such operation, or the protocol could change or misread the arguments: then a correct node would seem to lose
     /// the value.
     pub fn new(protocol: &Protocol, f: &str, key: &str, value: &str) -> Result<Self, RequestRefusal> {
+        Self::parse(protocol, (f, key, value), is_of_the_load)
+    }
+
+    /// The input of `op` that a director has given as JSON. Unlike a person, it may count from 1.
+    ///
+    /// # Errors
+    /// As for [`SingleRequest::new`]. Inputs that refer to the state of a load are left to that load.
+    pub fn input(
+        protocol: &Protocol,
+        op: &OpSpec,
+        value: &serde_json::Value,
+        style: Style,
+    ) -> Result<Value, String> {
+        match op.input {
+            Shape::Any if !custom::is_too_deep(value) => return Ok(Value::from_json(value)),
+            Shape::Any => return Err(format!("expected a `value` of at most {} levels", custom::MAX_DEPTH)),
+            Shape::Value | Shape::Integer | Shape::Tuple(_) | Shape::Steps | Shape::Message => {}
+            Shape::Nothing => return Err(format!("`{}` has no input: expected no `value`", op.name)),
+            _ => {
+                return Err(format!(
+                    "the load chooses the input of `{}` by itself: expected no `value`",
+                    op.name
+                ));
+            }
+        }
+        let is_reserved = |op: &OpSpec, value: &Value| match value {
+            Value::Number(Number::Int(number)) => *number >= loads::FIRST_NUMBER,
+            other => is_of_the_load(op, other),
+        };
+        let request = Self::parse(protocol, (op.name, "k", &Value::from_json(value).plain()), is_reserved);
+        let request = request.and_then(|request| request.must_have_style(style).map(|()| request));
+        request.map(|request| request.value).map_err(|refusal| refusal.to_string())
+    }
+
+    /// # Errors
+    /// A protocol could change or misread `key`.
+    pub fn must_be_key(key: &str) -> Result<(), String> {
+        let is_right = !key.is_empty() && key.len() <= MAX_BYTES && key.chars().all(is_name);
+        is_right
+            .then_some(())
+            .ok_or_else(|| "expected a `key` of letters, digits, `-`, `_` and `.`".to_owned())
+    }
+
+    fn parse(
+        protocol: &Protocol,
+        (f, key, value): (&str, &str, &str),
+        is_reserved: fn(&OpSpec, &Value) -> bool,
+    ) -> Result<Self, RequestRefusal> {
         let invalid = |expected: String| Err(RequestRefusal::Invalid(expected));
         let Some(op) = protocol.specs().find(|known| known.name == f) else {
             let known: Vec<&str> = protocol.operations().collect();
@@ -53,8 +101,8 @@ impl SingleRequest {
         };
         let has_key = op.has_key;
         let (key, text) = (if has_key { key.trim() } else { "" }, value.trim());
-        if has_key && (key.is_empty() || key.len() > MAX_BYTES || !key.chars().all(is_name)) {
-            return invalid("expected a `key` of letters, digits, `-`, `_` and `.`".to_owned());
+        if has_key {
+            Self::must_be_key(key).map_err(RequestRefusal::Invalid)?;
         }
         // In a line, blanks separate the words of a request, unless the message is all of it.
         let may_have_blanks = !has_key || !protocol.transport().has_lines();
@@ -80,7 +128,7 @@ impl SingleRequest {
             if written.is_nil() {
                 return invalid("expected a value to write, not null".to_owned());
             }
-            if is_of_the_load(op, &written) {
+            if is_reserved(op, &written) {
                 let why = "is of the form that the load writes, unlike \"apple\"";
                 return Err(RequestRefusal::NotUnique(written.plain(), why));
             }
@@ -89,7 +137,7 @@ impl SingleRequest {
     }
 
     /// The unique values that it writes, each with its key.
-    fn writes(&self) -> Vec<(Arc<str>, Value)> {
+    pub(super) fn writes(&self) -> Vec<(Arc<str>, Value)> {
         let whole = self.op.written(&self.value).map(|value| (Arc::clone(&self.key), value));
         let steps = self.op.steps(&self.value).into_iter().filter(Step::writes);
         steps.map(|step| (step.key, step.value)).chain(whole).collect()

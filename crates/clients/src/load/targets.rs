@@ -1,6 +1,6 @@
 //! The nodes, as seen by clients.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, OnceLock};
 use std::time::{Duration, Instant};
@@ -8,6 +8,7 @@ use std::time::{Duration, Instant};
 use parking_lot::Mutex;
 use tokio::sync::{Semaphore, SemaphorePermit};
 
+use super::directed::{Listener, Unique};
 use super::messages::Messages;
 use super::plan::Stream;
 use super::written::WrittenValues;
@@ -30,8 +31,10 @@ pub struct Targets {
     pub(super) acked: AtomicU64,
     /// Number of messages with an unknown outcome.
     pub(super) unknown: AtomicU64,
-    /// The schedule and the process of the first client, once the load has ended.
-    pub(super) first_client: Mutex<Option<(Stream, u64)>>,
+    /// The schedule and the process of each client, once the load has ended.
+    pub(super) ended_clients: Mutex<BTreeMap<u32, (Stream, u64)>>,
+    pub(super) listener: OnceLock<Listener>,
+    pub(super) unique: Unique,
     pub(super) messages: Messages,
     pub(super) written: WrittenValues,
     /// Keys of a [`ManualClient`](super::ManualClient), which are not in the plan.
@@ -86,7 +89,9 @@ impl Targets {
             list,
             acked: AtomicU64::new(0),
             unknown: AtomicU64::new(0),
-            first_client: Mutex::default(),
+            ended_clients: Mutex::default(),
+            listener: OnceLock::new(),
+            unique: Unique::default(),
             messages: Messages::default(),
             written: WrittenValues::default(),
             manual_keys: Mutex::default(),
@@ -98,6 +103,11 @@ impl Targets {
     /// Leaves all keys without `prefix` out of the nodes' snapshots.
     pub fn keep_to(&self, prefix: Arc<str>) {
         self.prefix.get_or_init(|| prefix);
+    }
+
+    /// From now on `listener` hears of the operations of the load.
+    pub fn tell(&self, listener: Listener) {
+        self.listener.get_or_init(|| listener);
     }
 
     pub fn has_prefix(&self) -> bool {

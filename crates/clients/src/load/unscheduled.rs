@@ -93,7 +93,7 @@ pub async fn change_on(
     mut stalled: Vec<Option<String>>,
     is_over: impl Fn() -> bool,
 ) {
-    let Some(left) = targets.first_client.lock().take() else {
+    let Some(left) = targets.ended_clients.lock().remove(&0) else {
         return;
     };
     let mut session = session(plan, targets, 0);
@@ -120,7 +120,7 @@ pub async fn change_on(
             tokio::time::sleep(RETRY_INTERVAL).await;
         }
     }
-    *targets.first_client.lock() = Some((session.stream, session.process));
+    targets.ended_clients.lock().insert(0, (session.stream, session.process));
 }
 
 /// A client that takes away all that its node still holds.

@@ -8,15 +8,22 @@ const OVERLAP_BYTES: usize = 1024;
 /// How much of a line is reported before the match, and from its start on, in bytes.
 const SHOWN_BYTES: usize = 256;
 
+/// What a line must not match, unless it matches one of the exceptions too.
+#[derive(Clone, Debug)]
+pub struct Pattern {
+    pub regex: Regex,
+    pub except: Vec<Regex>,
+}
+
 /// The patterns, and who is told of a match.
 pub struct Forbidden {
-    pub patterns: Vec<Regex>,
+    pub patterns: Vec<Pattern>,
     pub listener: Box<dyn Fn(ForbiddenLine) + Send + Sync>,
 }
 
 /// Searches one output stream of one life of a node. Only the first match of each pattern is reported.
 #[derive(Debug, Default)]
-pub(super) struct Search {
+pub struct Search {
     /// The indices of the patterns that have matched.
     matched: Vec<usize>,
     /// The end of the previous part, if the line is split.
@@ -25,7 +32,7 @@ pub(super) struct Search {
 
 impl Search {
     /// Takes the next line, or a part of one, which `is_last` if the line ends with it.
-    pub(super) fn part(&mut self, forbidden: &Forbidden, at_s: f64, part: &str, is_last: bool) {
+    pub fn part(&mut self, forbidden: &Forbidden, at_s: f64, part: &str, is_last: bool) {
         let mut text = without_colours(part);
         // `^` and `$` must match only at the ends of the whole line: the search starts after the first character of a
         // continued part, and an unfinished one gets a character that `.` does not match.
@@ -37,10 +44,13 @@ impl Search {
             self.before = text[boundary(&text, text.len().saturating_sub(OVERLAP_BYTES))..].to_owned();
             text.to_mut().push('\n');
         }
-        for (index, pattern) in forbidden.patterns.iter().enumerate() {
+        for (index, Pattern { regex: pattern, except }) in forbidden.patterns.iter().enumerate() {
             let Some(found) = pattern.find_at(&text, from).filter(|_| !self.matched.contains(&index)) else {
                 continue;
             };
+            if except.iter().any(|exception| exception.is_match(&text)) {
+                continue;
+            }
             self.matched.push(index);
             let start = boundary(&text, found.start().saturating_sub(SHOWN_BYTES));
             let shown = text[start..boundary(&text, found.start() + SHOWN_BYTES)].trim_end().to_owned();

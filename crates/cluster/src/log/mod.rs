@@ -22,8 +22,7 @@ use std::time::Instant;
 
 use parking_lot::Mutex;
 
-pub use forbidden::Forbidden;
-use forbidden::Search;
+pub use forbidden::{Forbidden, Pattern, Search};
 use histories::history::printed::{PanicFinder, PanicLine};
 pub use traces::LoggedError;
 use traces::TraceParser;
@@ -457,7 +456,10 @@ mod tests {
         let matches = |pattern: &str, output: &str| {
             let (fixture, (sender, found)) = (fixture(0), std::sync::mpsc::channel());
             let listener = Box::new(move |line| sender.send(line).unwrap());
-            fixture.log.forbid(Forbidden { patterns: vec![regex::Regex::new(pattern).unwrap()], listener });
+            fixture.log.forbid(Forbidden {
+                patterns: vec![Pattern { regex: regex::Regex::new(pattern).unwrap(), except: Vec::new() }],
+                listener,
+            });
             let mut out = Lines::new(Mark::Out);
             out.push(&fixture.log, output.as_bytes());
             out.finish(&fixture.log);

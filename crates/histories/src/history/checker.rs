@@ -20,6 +20,23 @@ pub struct Checker {
     pub role: Role,
     /// How long it may take for an answer.
     pub timeout_ms: u64,
+    /// Whether it gets a line for each fault.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub sees_faults: bool,
+    /// Whether it gets what clients have returned for operations that did not succeed.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub sees_failed_outputs: bool,
+}
+
+impl Checker {
+    /// The words for what a checker may ask to see.
+    pub const SIGHTS: [&str; 2] = ["faults", "failed-outputs"];
+
+    /// Lets it see what one of the [`Checker::SIGHTS`] names.
+    pub fn show(&mut self, sight: &str) {
+        self.sees_faults |= sight == Self::SIGHTS[0];
+        self.sees_failed_outputs |= sight == Self::SIGHTS[1];
+    }
 }
 
 /// What a [`Checker`] is asked.

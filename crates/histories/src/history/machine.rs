@@ -85,6 +85,8 @@ pub enum Seen {
         #[serde(default, skip_serializing_if = "Vec::is_empty")]
         output: Vec<String>,
     },
+    /// Single processes of the node were killed or paused.
+    Processes { name: String, pids: Vec<u32>, were_killed: bool },
     /// The node was ended to be started as another version.
     Version {
         version: String,

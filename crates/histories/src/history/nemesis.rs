@@ -157,6 +157,10 @@ pub struct Declared {
     #[doc(hidden)]
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub premises: Vec<Premise>,
+    /// The number of a director's first fault, if it is to begin any.
+    #[doc(hidden)]
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub directs_from: Option<u64>,
     /// Whether a client program performed the operations.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub client_program: bool,

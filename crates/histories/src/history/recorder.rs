@@ -342,6 +342,13 @@ impl Recorder {
         self.of_harness(None, &serde_json::json!({ "f": "doubt", "value": why }))
     }
 
+    /// Records what a client has returned for the operation with the index `of`, which did not succeed.
+    #[doc(hidden)]
+    pub fn failed_output(&self, of: u64, output: &Value) -> u64 {
+        let value = serde_json::json!({ "of": of, "output": output.to_json() });
+        self.of_harness(None, &serde_json::json!({ "f": "failed-output", "value": value }))
+    }
+
     /// Records what has ended the load before its time.
     #[doc(hidden)]
     pub fn cut_short(&self, by: &str) -> u64 {

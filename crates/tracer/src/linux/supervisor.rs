@@ -83,7 +83,7 @@ impl Supervisor {
                 break;
             }
             if self.recorder.as_ref().is_some_and(Recorder::is_killed) {
-                self.threads.iter().for_each(|tid| _ = tid.signal(libc::SIGKILL));
+                self.threads.iter().for_each(|tid| tid.signal(libc::SIGKILL));
             }
         }
         self.kill_all();

@@ -6,12 +6,12 @@ use std::time::Duration;
 
 use serde_json::{Value as Json, json};
 
-use super::kinds::{Draw, FAULTS, Fault, FaultKind, duration_schema, find};
+use super::kinds::{Draw, FAULTS, Fault, FaultKind, duration_schema, find, ring_or_bridge};
 use super::occurrence::Occurrence;
 use super::pending::When;
 use super::roles::Role;
 use super::roster::Roster;
-use super::schedule::{MAX_SCHEDULED, number};
+use super::schedule::{self, MAX_SCHEDULED, number};
 use super::target::{self, Target, minority};
 use super::{Demand, ScheduledFault, Work, members};
 use config::units::show_duration;
@@ -22,7 +22,7 @@ use histories::seed::Rng;
 /// A decoded `[chaos]` section.
 #[derive(Debug)]
 pub struct Chaos {
-    kinds: Vec<&'static FaultKind>,
+    cards: Vec<Card>,
     every: Duration,
     shortest: Duration,
     longest: Duration,
@@ -31,10 +31,46 @@ pub struct Chaos {
     quiet: Duration,
 }
 
+/// One of the things that are drawn in turn: a kind of `faults`, or a `[[chaos.fault]]`.
+#[derive(Clone, Debug)]
+struct Card {
+    kind: &'static FaultKind,
+    /// `None`: its target and its settings are drawn.
+    written: Option<Arc<dyn Fault>>,
+    /// The shortest and the longest duration, if it has its own.
+    lasting: Option<(Duration, Duration)>,
+    /// Whether its own target is a majority.
+    takes_majority: bool,
+}
+
+impl Card {
+    fn changes_members(&self) -> bool {
+        Maintenance::of(self.kind.name).is_some_and(Maintenance::changes_members)
+    }
+}
+
+/// Whether `fault` by itself takes a majority of the first members out of service.
+pub fn takes_majority(fault: &ScheduledFault, nodes: &Roster) -> bool {
+    // The nodes of an operator's work have their turns one after the other.
+    Maintenance::of(fault.f).is_none()
+        && (out_of_service(fault).len() > minority(nodes.first_members().len())
+            || fault.target == [Role::Followers.name()] && !out_of_service(fault).is_empty())
+}
+
 /// The keys of `[chaos]`.
 pub const KEYS: &[Key] = &[
-    key("faults", "the kinds to draw from; each is used once before any is repeated", kinds_schema)
-        .or(r#"["kill", "pause", "partition", "delay"]"#),
+    key(
+        "faults",
+        "the kinds to draw from; each is used once before any is repeated. With `fault` there are none by default",
+        kinds_schema,
+    )
+    .or(r#"["kill", "pause", "partition", "delay"]"#),
+    key(
+        "fault",
+        "further faults to draw from, each with its own target and settings: a table with one kind, as in \
+         `[[fault]]`, and perhaps `for`",
+        || schedule::list_schema(OWN, &[]),
+    ),
     key(
         "every",
         "the mean time between the starts of two faults; each gap is drawn from 0.5 to 1.5 times this, and \
@@ -58,7 +94,13 @@ pub const KEYS: &[Key] = &[
     key("quiet", "the last part of the load, which has no drawn faults", duration_schema).or("1s"),
 ];
 
-fn kinds_schema() -> Json {
+/// The keys of a `[[chaos.fault]]` beside its kind.
+const OWN: &[Key] = &[key("for", "how long it lasts (default: as `for` of `[chaos]` says)", lasting_schema)];
+
+/// The longest time in `[chaos]`.
+const LONG: Duration = Duration::from_secs(86_400);
+
+pub(crate) fn kinds_schema() -> Json {
     let names: Vec<&str> = FAULTS.iter().map(|kind| kind.name).collect();
     json!({ "type": "array", "minItems": 1, "uniqueItems": true, "items": { "enum": names } })
 }
@@ -71,10 +113,10 @@ fn lasting_schema() -> Json {
 /// Decodes `[chaos]`. `load` is the duration of the load and `nodes` the nodes, if known.
 pub fn decode(field: &Field<'_>, nodes: Option<&Roster>, load: Option<Duration>) -> Option<Chaos> {
     let section = field.section("[chaos]", KEYS)?;
-    let long = Duration::from_secs(86_400);
-    let kinds = decode_kinds(&section.field("faults")?);
-    let every = section.field("every")?.duration(Duration::from_millis(10)..=long);
-    let lasting = decode_lasting(&section.field("for")?, long);
+    let drawn = section.field("faults").map_or(Some(Vec::new()), |field| decode_kinds(&field));
+    let written = section.field("fault").map_or(Some(Vec::new()), |field| decode_written(&field, nodes?));
+    let every = section.field("every")?.duration(Duration::from_millis(10)..=LONG);
+    let lasting = decode_lasting(&section.field("for")?);
     let targets = section.field("targets")?;
     let targets = nodes.and_then(|nodes| decode_targets(&targets, nodes)).filter(|decoded| {
         let needs_moment = |target: &Target| matches!(target, Target::Role(role) if role.moment().is_some());
@@ -84,13 +126,16 @@ pub fn decode(field: &Field<'_>, nodes: Option<&Roster>, load: Option<Duration>)
         }
         !is_wrong
     });
-    let quiet = section.field("quiet")?.duration(Duration::ZERO..=long);
+    let quiet = section.field("quiet")?.duration(Duration::ZERO..=LONG);
     let (shortest, longest) = lasting?;
     let (load, nodes) = (load?, nodes?);
-    let chaos = Chaos { kinds: kinds?, every: every?, shortest, longest, targets: targets?, quiet: quiet? };
+    let card = |kind| Card { kind, written: None, lasting: None, takes_majority: false };
+    let cards = drawn?.into_iter().map(card).chain(written?).collect();
+    let chaos = Chaos { cards, every: every?, shortest, longest, targets: targets?, quiet: quiet? };
 
     // The first gap is at most 1.5 times the mean, so this guarantees at least one fault for any seed.
-    let needed = chaos.every * 3 / 2 + chaos.shortest + chaos.quiet;
+    let shortest = chaos.cards.iter().map(|card| chaos.lasting(card).0).max().unwrap_or(chaos.shortest);
+    let needed = chaos.every * 3 / 2 + shortest + chaos.quiet;
     if needed > load {
         section.fail(
             format!("[chaos] finds no room in a load of {}", show_duration(load)),
@@ -107,9 +152,10 @@ pub fn decode(field: &Field<'_>, nodes: Option<&Roster>, load: Option<Duration>)
         );
         return None;
     }
-    for kind in &chaos.kinds {
-        let leaves = chaos.kinds.iter().any(|kind| Maintenance::of(kind.name) == Some(Maintenance::Leave));
-        if let Some(needed) = lacking(kind, nodes, leaves) {
+    let leaves = chaos.cards.iter().any(|card| Maintenance::of(card.kind.name) == Some(Maintenance::Leave));
+    for Card { kind, written, .. } in &chaos.cards {
+        let is_join = Maintenance::of(kind.name) == Some(Maintenance::Join);
+        if let Some(needed) = lacking(kind, nodes, leaves).filter(|_| written.is_none() || is_join) {
             section.fail(
                 format!("[chaos] cannot draw {}: it needs {needed}", kind.name),
                 "expected that, or other `faults`",
@@ -118,6 +164,7 @@ pub fn decode(field: &Field<'_>, nodes: Option<&Roster>, load: Option<Duration>)
             return None;
         }
         let problem = match (kind.is_on_links(), chaos.asked_for_a_majority()) {
+            _ if written.is_some() => continue,
             (true, _) if nodes.len() < 2 => "needs a link, and one node has none",
             // A wrong clock takes no node out of service.
             (false, false) if Harm::of(kind.name) == Some(Harm::MovesClock) => continue,
@@ -151,7 +198,7 @@ pub fn lacking(kind: &FaultKind, roster: &Roster, leaves: bool) -> Option<&'stat
     }
 }
 
-fn decode_kinds(field: &Field<'_>) -> Option<Vec<&'static FaultKind>> {
+pub(crate) fn decode_kinds(field: &Field<'_>) -> Option<Vec<&'static FaultKind>> {
     let names: Vec<&'static str> = FAULTS.iter().map(|kind| kind.name).collect();
     let items = field.items(&format!("faults: {}", list(&names, "or")))?;
     if items.is_empty() {
@@ -170,6 +217,31 @@ fn decode_kinds(field: &Field<'_>) -> Option<Vec<&'static FaultKind>> {
         }
     }
     fine.then_some(kinds)
+}
+
+fn decode_written(field: &Field<'_>, nodes: &Roster) -> Option<Vec<Card>> {
+    let (keys, items) = (schedule::keys_beside(OWN), field.items("tables such as [[chaos.fault]]")?);
+    if items.is_empty() {
+        return field.refuse("is empty", "expected a table such as { kill = \"all\" }");
+    }
+    let card = |item: &Field<'_>| {
+        let section = item.section("[[chaos.fault]]", &keys)?;
+        let (kind, field) = schedule::named(&section, &keys)?;
+        let fault: Arc<dyn Fault> = (kind.decode)(&field, nodes)?.into();
+        let lasting = section.field("for").map_or(Some(None), |field| decode_lasting(&field).map(Some))?;
+        schedule::has_its_roles(&*fault, When::Due, &field, nodes).then_some(())?;
+        // "random" is a majority only now and then.
+        let takes_majority = (0..32).any(|seed| {
+            let mut draw = Draw::new(nodes, Rng::new(seed, "majority"));
+            takes_majority(&occurrence(kind, Duration::ZERO, Duration::ZERO).expand(&fault, &mut draw), nodes)
+        });
+        Some(Card { kind, written: Some(fault), lasting, takes_majority })
+    };
+    items.iter().map(card).collect::<Vec<_>>().into_iter().collect()
+}
+
+fn occurrence(kind: &'static FaultKind, at: Duration, until: Duration) -> Occurrence {
+    Occurrence { kind, at, until: Some(until), when: When::Due, follows: false, drawn: true }
 }
 
 /// Decodes `targets`. A list may also contain words; one of its elements is drawn for each fault.
@@ -193,8 +265,8 @@ fn decode_targets(field: &Field<'_>, nodes: &Roster) -> Option<Vec<Target>> {
     Some(targets)
 }
 
-fn decode_lasting(field: &Field<'_>, long: Duration) -> Option<(Duration, Duration)> {
-    let range = Duration::from_millis(1)..=long;
+fn decode_lasting(field: &Field<'_>) -> Option<(Duration, Duration)> {
+    let range = Duration::from_millis(1)..=LONG;
     let Val::List(_) = field.node.val else { return field.duration(range).map(|lasting| (lasting, lasting)) };
     let items = field.items("two durations")?;
     let [shortest, longest] = items.as_slice() else {
@@ -215,71 +287,101 @@ impl Chaos {
         self.targets.iter().any(many)
     }
 
+    fn lasting(&self, card: &Card) -> (Duration, Duration) {
+        card.lasting.unwrap_or((self.shortest, self.longest))
+    }
+
     /// Draws the faults for `seed` and adds them to `schedule`. Faults already in it count when checking for
     /// a majority.
     pub fn expand(&self, nodes: &Roster, load: Duration, seed: u64, schedule: &mut Vec<ScheduledFault>) {
         let end = load.saturating_sub(self.quiet);
         let mut rng = Rng::new(seed, "chaos");
         let ns = |duration: Duration| u64::try_from(duration.as_nanos()).unwrap_or(u64::MAX);
-        let mut deck = Vec::new();
+        let least = self.cards.iter().map(|card| self.lasting(card).0).min().unwrap_or_default();
+        let (mut deck, mut rounds) = (Vec::new(), 0);
+        // Those that take a majority by their own target would leave no room for any other.
+        let mut apart = Vec::new();
         let mut at = Duration::ZERO;
         for number in 0..MAX_SCHEDULED {
             at += Duration::from_nanos(rng.between(ns(self.every / 2), ns(self.every * 3 / 2)));
             let room = end.saturating_sub(at);
-            if room < self.shortest {
+            if room < least {
                 break;
             }
-            let lasting = rng.between(ns(self.shortest), ns(self.longest.min(room)));
-            let until = at + Duration::from_nanos(lasting);
-            // Drawn without replacement: each kind is used once before any repeats.
+            let between = |rng: &mut Rng, (shortest, longest): (Duration, Duration)| {
+                (shortest <= room)
+                    .then(|| Duration::from_nanos(rng.between(ns(shortest), ns(longest.min(room)))))
+            };
+            let usual = between(&mut rng, (self.shortest, self.longest));
+            // Drawn without replacement: each is used once before any repeats.
             if deck.is_empty() {
-                deck = self.kinds.clone();
+                deck = self.deck(rounds, &mut Rng::new(seed, &format!("members/{rounds}")));
                 rng.shuffle(&mut deck);
+                rounds += 1;
             }
             // One random stream per fault, so that the draws of one do not affect the next.
             let rng = Rng::new(seed, &format!("chaos/{number}"));
             let mut draw = Draw { members: members::planned(nodes, schedule, at), ..Draw::new(nodes, rng) };
-            let mut fits = |kind| self.draw_one(kind, &mut draw, at, until, schedule);
-            match deck.iter().enumerate().find_map(|(index, kind)| Some((index, fits(*kind)?))) {
+            let mut fits = |card: &Card| {
+                let lasting = card.lasting.map_or(usual, |own| between(&mut draw.rng, own))?;
+                self.draw_one(card, &mut draw, at, at + lasting, schedule)
+            };
+            match deck.iter().enumerate().find_map(|(index, card)| Some((index, fits(card)?))) {
+                Some((index, fault)) if deck[index].takes_majority => {
+                    deck.remove(index);
+                    apart.push(fault);
+                }
                 Some((index, fault)) => {
                     deck.remove(index);
                     schedule.push(fault);
                 }
-                // A join or a leave may never fit again, and must not keep the other kinds waiting.
-                None => {
-                    deck.retain(|kind| !Maintenance::of(kind.name).is_some_and(Maintenance::changes_members))
-                }
+                // A join, a leave or a given target may never fit again, and must not keep the others waiting.
+                None => deck.retain(|card| !card.changes_members() && card.written.is_none()),
             }
         }
+        schedule.append(&mut apart);
         number(schedule);
     }
 
-    /// Draws a fault of `kind` that leaves a majority up, unless the workload permits otherwise; `None` if
-    /// several attempts failed.
+    /// The cards of a round. After the first one a join may become a leave, and a leave a join, as the cluster would
+    /// otherwise never differ from its first size by more than one node.
+    fn deck(&self, round: u64, rng: &mut Rng) -> Vec<&Card> {
+        let changes: Vec<&Card> = self.cards.iter().filter(|card| card.changes_members()).collect();
+        let mut other = |card| rng.pick(&changes).copied().unwrap_or(card);
+        self.cards
+            .iter()
+            .map(|card| if round > 0 && card.changes_members() { other(card) } else { card })
+            .collect()
+    }
+
+    /// Draws a fault that leaves a majority up, unless the workload permits otherwise; `None` if several attempts failed.
     fn draw_one(
         &self,
-        kind: &'static FaultKind,
+        card: &Card,
         draw: &mut Draw<'_>,
         at: Duration,
         until: Duration,
         schedule: &[ScheduledFault],
     ) -> Option<ScheduledFault> {
-        for _ in 0..8 {
-            let target = match self.targets.as_slice() {
-                [Target::Names(names)] => Target::Names(vec![draw.rng.pick(names)?.clone()]),
-                [only] => only.clone(),
-                several => draw.rng.pick(several)?.clone(),
-            };
-            let fault: Arc<dyn Fault> = (kind.draw)(draw, target).into();
-            let occurrence =
-                Occurrence { kind, at, until: Some(until), when: When::Due, follows: false, drawn: true };
-            let fault = occurrence.expand(&fault, draw);
-            let is_safe = self.asked_for_a_majority() || leaves_a_majority(&fault, schedule, draw);
+        let is_free = if card.written.is_some() { card.takes_majority } else { self.asked_for_a_majority() };
+        for _ in 0..if card.written.is_some() { 64 } else { 8 } {
+            let fault = card.written.clone().or_else(|| self.draw_settings(card.kind, draw))?;
+            let fault = occurrence(card.kind, at, until).expand(&fault, draw);
+            let is_safe = is_free || leaves_a_majority(&fault, schedule, draw);
             if is_safe && members::mistake(draw.roster, schedule, &fault).is_none() {
                 return Some(fault);
             }
         }
         None
+    }
+
+    fn draw_settings(&self, kind: &FaultKind, draw: &mut Draw<'_>) -> Option<Arc<dyn Fault>> {
+        let target = match self.targets.as_slice() {
+            [Target::Names(names)] => Target::Names(vec![draw.rng.pick(names)?.clone()]),
+            [only] => only.clone(),
+            several => draw.rng.pick(several)?.clone(),
+        };
+        Some(ring_or_bridge(kind, draw, &target).unwrap_or_else(|| (kind.draw)(draw, target)).into())
     }
 }
 
@@ -327,7 +429,9 @@ fn out_of_service(fault: &ScheduledFault) -> BTreeSet<(&str, Option<Duration>)> 
         .demands
         .iter()
         .filter_map(|demand: &Demand| match demand {
-            Demand::Down { node, .. } | Demand::Paused { node } => Some((node.as_str(), unknown)),
+            Demand::Down { node, .. } | Demand::Paused { node } | Demand::Process { node, .. } => {
+                Some((node.as_str(), unknown))
+            }
             Demand::Maintained { node, work: Work::Leave | Work::Upgrade(_) } => {
                 Some((node.as_str(), unknown))
             }

@@ -18,6 +18,8 @@ pub enum Demand {
     Down { node: String, how: HowDown },
     /// The whole process group is stopped (SIGSTOP), and continued when no such demand is left.
     Paused { node: String },
+    /// The node's processes of this name are killed once, or are stopped.
+    Process { node: String, name: String, hit: Hit },
     /// Periodic pauses: the node runs only for the share `running` (0..1) of each `period`.
     Slow {
         node: String,
@@ -54,6 +56,14 @@ pub enum Demand {
     Maintained { node: String, work: Work },
 }
 
+/// What is done to single processes.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Hit {
+    Kill,
+    Pause,
+    Resume,
+}
+
 /// What an operator does with a node.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Work {
@@ -69,7 +79,11 @@ impl Demand {
     pub(super) fn needs_a_process(&self) -> bool {
         matches!(
             self,
-            Demand::Down { .. } | Demand::Paused { .. } | Demand::Slow { .. } | Demand::Maintained { .. }
+            Demand::Down { .. }
+                | Demand::Paused { .. }
+                | Demand::Process { .. }
+                | Demand::Slow { .. }
+                | Demand::Maintained { .. }
         )
     }
 

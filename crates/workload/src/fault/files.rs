@@ -35,7 +35,7 @@ impl FilePattern {
         }
     }
 
-    pub(super) fn decode(field: &Field<'_>) -> Option<Self> {
+    pub(crate) fn decode(field: &Field<'_>) -> Option<Self> {
         let text = field.text()?;
         let fail =
             |why| field.fail(format!("is {text:?}: {why}"), "expected a pattern such as \"wal/*.log\"");

@@ -1,10 +1,10 @@
 //! Computes the desired state of the system: a fold over the demands in force.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use tracer::{Disk, Skew};
 
-use super::{Demand, HowDown, Impairment};
+use super::{Demand, Hit, HowDown, Impairment};
 
 #[derive(Clone, Copy, Debug, Default, PartialEq)]
 pub struct NodeDesire {
@@ -25,6 +25,8 @@ pub struct Desired {
     pub nodes: BTreeMap<String, NodeDesire>,
     /// By (from, to).
     pub links: BTreeMap<(String, String), Vec<Impairment>>,
+    /// The single processes that are paused, by node and name.
+    pub stopped: BTreeSet<(String, String)>,
 }
 
 /// The furthest that a clock jumps: 50 years, after which it is still past 1970, ns.
@@ -47,8 +49,11 @@ pub fn fold<'a>(demands: impl IntoIterator<Item = (&'a Demand, bool)>) -> Desire
                 desired.links.entry((from.clone(), to.clone())).or_default().push(*impairment);
             }
             Demand::Unpowered { node, .. } => desired.nodes.entry(node.clone()).or_default().unpowered = true,
+            Demand::Process { node, name, hit: Hit::Pause } => {
+                _ = desired.stopped.insert((node.clone(), name.clone()))
+            }
             // It happens once, and leaves no state to keep.
-            Demand::Files { .. } | Demand::Maintained { .. } => {}
+            Demand::Files { .. } | Demand::Process { .. } | Demand::Maintained { .. } => {}
             Demand::Disk { node, disk } => {
                 let all = &mut desired.nodes.entry(node.clone()).or_default().disk;
                 all.syncs_fail |= disk.syncs_fail;

@@ -23,6 +23,7 @@ pub mod roles;
 pub mod roster;
 pub mod schedule;
 mod shapes;
+pub mod single;
 pub mod target;
 pub mod tree;
 pub mod when;
@@ -31,7 +32,7 @@ pub mod wound;
 
 use std::time::Duration;
 
-pub use demand::{AtCall, CLIENTS, Demand, HowDown, Work};
+pub use demand::{AtCall, CLIENTS, Demand, Hit, HowDown, Work};
 pub use network::Impairment;
 pub use tracer::{Point, Traced};
 

@@ -27,6 +27,7 @@ use super::{Demand, HowDown, Impairment, ScheduledFault};
 mod evidence;
 mod machines;
 mod maintenance;
+mod processes;
 mod progress;
 mod resolving;
 mod steps;
@@ -141,6 +142,8 @@ struct ActiveFault {
     /// Evidence so far.
     evidence: Evidence,
     machines: MachineFault,
+    /// The nodes of which it has killed single processes.
+    maimed: Vec<String>,
 }
 
 /// A fault that is due but has not begun.
@@ -172,6 +175,8 @@ pub struct Nemesis<W> {
     nodes: Vec<NodeUnderFault>,
     in_force: BTreeMap<usize, ActiveFault>,
     links_set: BTreeMap<(String, String), Vec<Impairment>>,
+    /// The single processes that are paused, by node and name.
+    stopped: BTreeSet<(String, String)>,
     /// Faults that are due but still wait for a target or a write.
     waiting: BTreeMap<usize, WaitingFault>,
     /// Faults that follow another one, and are not due yet.
@@ -213,6 +218,7 @@ impl<W: World> Nemesis<W> {
             nodes: nodes.iter().map(up).collect(),
             in_force: BTreeMap::new(),
             links_set: BTreeMap::new(),
+            stopped: BTreeSet::new(),
             waiting: BTreeMap::new(),
             following: BTreeSet::new(),
             ineffective: Vec::new(),
@@ -336,7 +342,7 @@ impl<W: World> Nemesis<W> {
         if is_maintenance(&self.schedule[fault]) {
             return self.take_on(fault, evidence, now);
         }
-        if let Some(why) = self.aims_outside(fault) {
+        if let Some(why) = self.aims_outside(fault).or_else(|| self.finds_no_process(fault)) {
             return self.record_as_aimless(fault, why);
         }
         match cuts_power(&self.schedule[fault]) {
@@ -366,6 +372,7 @@ impl<W: World> Nemesis<W> {
             ActiveFault { links_before, retransmitted_before, evidence, machines, ..ActiveFault::default() };
         self.in_force.insert(fault, state);
         self.note_writes(fault);
+        self.hit_processes(fault);
         self.apply_demands(now);
         for demand in &self.schedule[fault].demands {
             if let Demand::Slow { .. } = demand {
@@ -419,9 +426,11 @@ impl<W: World> Nemesis<W> {
             Demand::Unpowered { node, .. } | Demand::Files { node, .. } => {
                 !state.machines.is_done(node) && will_end(node)
             }
-            Demand::Link { .. } | Demand::Disk { .. } | Demand::Clock { .. } | Demand::Maintained { .. } => {
-                false
-            }
+            Demand::Link { .. }
+            | Demand::Process { .. }
+            | Demand::Disk { .. }
+            | Demand::Clock { .. }
+            | Demand::Maintained { .. } => false,
         };
         // A restart ends only when the process has ended. A pause must not end before a process was seen
         // stopped: on a slow machine it would otherwise have had no effect.
@@ -437,7 +446,8 @@ impl<W: World> Nemesis<W> {
             }
         }
         let (mut evidence, failing) = self.end_evidence(fault);
-        let machines = self.in_force.remove(&fault).map(|state| state.machines).unwrap_or_default();
+        let ActiveFault { machines, maimed, .. } = self.in_force.remove(&fault).unwrap_or_default();
+        self.mend(fault, &maimed, now);
         self.apply_demands(now);
         // After the lift, so that no call that the fault affected is missed.
         let failing = failing.or(self.conclude_machines(fault, machines, &mut evidence, now));
@@ -519,7 +529,7 @@ impl<W: World> Nemesis<W> {
         if self.nodes[at].pid != Some(exit.pid) {
             return;
         }
-        let expected = self.nodes[at].ending.is_some();
+        let expected = self.nodes[at].ending.is_some() || self.is_maimed(name);
         self.world.exited(name, &exit, expected || self.nodes[at].is_dismissed);
         let node = &mut self.nodes[at];
         let crashed = !expected && !std::mem::take(&mut node.disk_failed) && !node.awaits_repair;
@@ -618,9 +628,11 @@ impl<W: World> Nemesis<W> {
                 self.signalled(at, order, pid, now);
             }
         }
+        self.settle_processes(desired.stopped.clone());
         self.harm_files();
         self.repair_files();
-        for node in &mut self.nodes {
+        let maimed: Vec<&String> = self.in_force.values().flat_map(|state| &state.maimed).collect();
+        for node in self.nodes.iter_mut().filter(|node| !maimed.contains(&&node.name)) {
             if desire(node).down.is_none()
                 && !(node.alive || node.crashed || node.starting || node.is_outside)
             {
@@ -706,6 +718,8 @@ impl<W: World> Nemesis<W> {
                     links.insert(link, during);
                     link_failure(from, to, *impairment, &during)
                 }
+                // It begins only if it has processes to hit.
+                Demand::Process { .. } => None,
                 // See `conclude_machines`.
                 Demand::Unpowered { .. }
                 | Demand::Files { .. }

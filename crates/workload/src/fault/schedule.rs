@@ -76,13 +76,22 @@ const COMMON: &[Key] = &[
 
 /// All keys of a `[[fault]]` table: the common ones, and one per kind of fault.
 pub fn keys() -> Vec<Key> {
+    keys_beside(COMMON)
+}
+
+pub(super) fn keys_beside(others: &[Key]) -> Vec<Key> {
     let kinds = FAULTS.iter().map(|kind| key(kind.name, kind.about, kind.schema));
-    COMMON.iter().cloned().chain(kinds).collect()
+    others.iter().cloned().chain(kinds).collect()
 }
 
 /// JSON Schema of `fault`.
 pub fn schema() -> Json {
-    let mut table = config::table_schema(&keys(), &["at"]);
+    list_schema(COMMON, &["at"])
+}
+
+/// JSON Schema of a list of tables that each have one kind of fault, and `others`.
+pub(super) fn list_schema(others: &[Key], required: &[&str]) -> Json {
+    let mut table = config::table_schema(&keys_beside(others), required);
     table["oneOf"] = FAULTS.iter().map(|kind| json!({ "required": [kind.name] })).collect();
     json!({ "type": "array", "items": table })
 }
@@ -186,7 +195,7 @@ fn check_lasting(
 }
 
 /// Whether the roles at which `fault` aims exist in the moment `when`; reports an error if not.
-fn has_its_roles(fault: &dyn Fault, when: When, field: &Field<'_>, nodes: &Roster) -> bool {
+pub(super) fn has_its_roles(fault: &dyn Fault, when: When, field: &Field<'_>, nodes: &Roster) -> bool {
     let mut draw = Draw::new(nodes, Rng::new(0, "roles"));
     fault.expand(&mut draw);
     let mut needed =
@@ -225,7 +234,7 @@ fn draws(field: &Field<'_>, section: &Section<'_>) -> Option<u128> {
     u128::from_str_radix(text, 16).ok()
 }
 
-fn named<'a>(section: &Section<'a>, keys: &[Key]) -> Option<(&'static FaultKind, Field<'a>)> {
+pub(super) fn named<'a>(section: &Section<'a>, keys: &[Key]) -> Option<(&'static FaultKind, Field<'a>)> {
     let mut named: Vec<_> =
         FAULTS.iter().filter_map(|kind| Some((*kind, section.field(kind.name)?))).collect();
     match named.as_slice() {

@@ -11,7 +11,7 @@ use tracer::{Counts, Disk, Skew};
 
 use super::command::Command;
 use super::files::FileChange;
-use super::{AtCall, HowDown, Impairment, ScheduledFault};
+use super::{AtCall, Hit, HowDown, Impairment, ScheduledFault};
 
 /// How long a node may take to end after SIGTERM before it receives SIGKILL, unless the workload says otherwise.
 pub const STOP_GRACE: Duration = Duration::from_secs(2);
@@ -50,6 +50,14 @@ pub trait World {
     /// Signals each node's whole process group, before doing anything else. Returns for each the pid, or
     /// `None` if there was no process to signal.
     fn signal(&mut self, orders: &[(&str, NodeSignal)]) -> Vec<Option<u32>>;
+    /// The processes of `node`, each with its names, the likeliest first.
+    fn processes(&self, _node: &str) -> Vec<(u32, Vec<String>)> {
+        Vec::new()
+    }
+    /// Signals single processes of `node`. To the checks, a kill is a restart of the node, which is not ready until [`World::ask_again`].
+    fn hit(&mut self, _node: &str, _pids: &[u32], _hit: Hit) {}
+    /// Waits, without blocking, for a node to answer of which a process was killed.
+    fn ask_again(&mut self, _node: &str) {}
     /// Starts restarting `node` without waiting for it; [`Message::Started`] reports the result.
     fn start(&mut self, node: &str);
     /// Whether all processes of `node` are stopped according to the kernel.

@@ -9,7 +9,7 @@ use serde_json::{Value as Json, json};
 use super::{is_plain_name, or_default, plain_name_schema, text_schema, truth_schema};
 use crate::fault::kinds::duration_schema;
 use crate::render::render_program;
-use config::{Entry, Field, Key, key, table_schema};
+use config::{Entry, Field, Key, Section, built_in, key, table_schema};
 use histories::history::checker::{Checker, Role};
 
 const TIMEOUT: Duration = Duration::from_secs(60);
@@ -33,6 +33,11 @@ const KEYS: &[Key] = &[
         "the promise that it checks, in a sentence, which reports show with its violations",
         text_schema,
     ),
+    key(
+        "sees",
+        "what a checker gets besides the operations: `faults`, and the `failed-outputs` of a client program",
+        || json!({ "type": "array", "uniqueItems": true, "items": { "enum": Checker::SIGHTS } }),
+    ),
     key("timeout", "how long a checker may run, and a model may take for one answer", duration_schema)
         .or("60s"),
 ];
@@ -49,11 +54,8 @@ pub(crate) fn checkers(
     vars: &BTreeMap<String, String>,
     workload_dir: &Path,
 ) -> Vec<Checker> {
-    // In a grading this is the submission, which must have no part in judging itself.
-    let mut vars = vars.clone();
-    vars.remove("node");
     let entries = table.entries("a table for each checker: [checkers.seats]").unwrap_or_default();
-    entries.iter().filter_map(|(entry, field)| checker(entry, field, &vars, workload_dir)).collect()
+    entries.iter().filter_map(|(entry, field)| checker(entry, field, vars, workload_dir)).collect()
 }
 
 fn checker(
@@ -90,20 +92,44 @@ fn checker(
     });
     let about =
         or_default(section.field("about"), role.promise(name), |field| field.text().map(str::to_owned));
-    // What a file says does not fall back on the current directory, which may be that of a submission.
-    let base = |field: &Field<'_>| if field.node.at.flag.is_some() { Path::new(".") } else { workload_dir };
-    let dir = or_default(section.field("dir"), base(&command).to_owned(), |field| {
-        let dir = base(field).join(field.text()?);
-        if !dir.is_dir() {
-            field.fail(format!("is {}, which is no folder", dir.display()), "expected one that exists");
-        }
-        dir.is_dir().then_some(dir)
-    })?;
-    let words = render_program(command.text()?, vars, &[&dir]);
-    let mut checker = Checker::default();
-    checker.command = words.map_err(|error| command.fail(error.message, error.hint)).ok()?;
-    checker.dir = std::path::absolute(&dir).unwrap_or(dir);
+    let mut checker = program(&section, &command, vars, workload_dir)?;
     (checker.name, checker.about, checker.role) = (name.clone(), about?, role);
     checker.timeout_ms = timeout?.as_millis() as u64;
+    if let Some(field) = section.field("sees") {
+        if role != Role::Checker {
+            return field
+                .refuse("is for a `command`", "a model gets only the operations that may have happened");
+        }
+        let sights = field.items("words")?.into_iter().filter_map(|item| item.word(&Checker::SIGHTS));
+        sights.for_each(|sight| checker.show(sight));
+    }
     Some(checker)
+}
+
+/// The words and the folder of a program that runs unconfined: `command`, and `dir` of its `section`.
+pub(super) fn program(
+    section: &Section<'_>,
+    command: &Field<'_>,
+    vars: &BTreeMap<String, String>,
+    workload_dir: &Path,
+) -> Option<Checker> {
+    // In a grading this is the submission, which must have no part in judging itself.
+    let mut vars = vars.clone();
+    vars.remove("node");
+    // What a file says does not fall back on the current directory, which may be that of a submission.
+    let base = |field: &Field<'_>| if field.node.at.flag.is_some() { Path::new(".") } else { workload_dir };
+    let dir = or_default(section.field("dir"), base(command).to_owned(), |field| {
+        let dir = base(field).join(field.text()?);
+        let is_built_in = |name: String| built_in::within(&format!("{name}/")).next().is_some();
+        if !dir.is_dir() && !built_in::below_folder(&dir).is_some_and(is_built_in) {
+            return field
+                .refuse(format!("is {}, which is no folder", dir.display()), "expected one that exists");
+        }
+        Some(dir)
+    })?;
+    let words = render_program(command.text()?, &vars, &[&dir]);
+    let mut program = Checker::default();
+    program.command = words.map_err(|error| command.fail(error.message, error.hint)).ok()?;
+    program.dir = std::path::absolute(&dir).unwrap_or(dir);
+    Some(program)
 }

@@ -4,7 +4,6 @@ use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use regex::Regex;
 use serde_json::json;
 
 use super::{
@@ -252,8 +251,9 @@ pub(crate) const KEYS: &[Key] = &[
     ),
     key(
         "forbid-in-log",
-        "regular expressions, such as \"^panic:\"; a line of a node's output that matches one is a violation of `forbidden-lines`",
-        || json!({ "type": "array", "items": { "type": "string", "minLength": 1 } }),
+        "regular expressions, such as \"^panic:\"; a line of a node's output that matches one is a violation of `forbidden-lines`. \
+         A table in place of one has `pattern`, and may have `except`, `file` and `optional`",
+        super::forbidden::schema,
     ),
     key("limits", "what a node may use; one that exceeds `memory`, `processes`, `file` or `disk` is killed, and the run \
          ends with exit code 4", || table_schema(LIMITS, &[])).or("{}"),
@@ -288,27 +288,6 @@ fn limits(field: &Field<'_>) -> Option<(u64, Limits)> {
         disk: bytes("disk"),
     };
     Some((bytes("log")?, limits))
-}
-
-/// Reads `forbid-in-log`.
-fn patterns(field: &Field<'_>) -> Option<Vec<Regex>> {
-    let pattern = |item: &Field<'_>| {
-        let source = item.text()?;
-        if source.is_empty() {
-            item.fail(
-                "is empty, and so matches every line",
-                "expected a regular expression such as \"^panic:\"",
-            );
-        }
-        let refuse = |error: regex::Error| {
-            // The message has several lines; the last one is the reason.
-            let text = error.to_string();
-            let reason = text.lines().last().unwrap_or_default().trim().trim_start_matches("error: ");
-            item.fail("is not a regular expression", reason);
-        };
-        Regex::new(source).map_err(refuse).ok()
-    };
-    Some(field.items("regular expressions")?.iter().filter_map(pattern).collect())
 }
 
 /// Reads `nodes`. Separate because faults can be validated even if the rest of `[cluster]` is invalid.
@@ -493,7 +472,10 @@ pub(crate) fn cluster(
         leader,
         ready_within: wait("ready-within").unwrap_or_default(),
         log_limit,
-        forbid_in_log: section.field("forbid-in-log").and_then(|field| patterns(&field)).unwrap_or_default(),
+        forbid_in_log: section
+            .field("forbid-in-log")
+            .and_then(|field| super::forbidden::rules(&field))
+            .unwrap_or_default(),
         limits,
         container,
         upgraded: BTreeMap::new(),

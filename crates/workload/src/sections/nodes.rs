@@ -6,7 +6,6 @@ use std::path::Path;
 use super::each_node::{self, NodeTable};
 use super::templates::Trial;
 use super::{cluster, group, image, job, maintenance, needs, networks, setup};
-use crate::fault::ScheduledFault;
 use crate::fault::roster::Roster;
 use crate::{ClusterSpec, Group, Job, Layout, Needs, SetupStep};
 use clients::client::program::JSON_LINES;
@@ -219,16 +218,21 @@ fn upgrade(
 /// Reports groups and members where the clients' protocol knows only a fixed list of equal nodes.
 pub(crate) fn refuse_protocol(
     top: &Section<'_>,
-    (roster, faults): (&Roster, &[ScheduledFault]),
+    roster: &Roster,
+    mut faults: impl Iterator<Item = &'static str>,
     protocol: &Protocol,
 ) {
     if ![maelstrom::NAME, JSON_LINES].contains(&protocol.name()) && protocol.transport() != Transport::Stdio {
         return;
     }
-    let changes =
-        faults.iter().any(|fault| Maintenance::of(fault.f).is_some_and(Maintenance::changes_members));
-    let keys =
-        [("group", !roster.groups.is_empty()), ("members", true), ("fault", changes), ("chaos", changes)];
+    let changes = faults.any(|kind| Maintenance::of(kind).is_some_and(Maintenance::changes_members));
+    let keys = [
+        ("group", !roster.groups.is_empty()),
+        ("members", true),
+        ("fault", changes),
+        ("chaos", changes),
+        ("director", changes),
+    ];
     if let Some(field) = keys.into_iter().filter(|(_, is_used)| *is_used).find_map(|(key, _)| top.field(key))
     {
         field.fail(

@@ -85,11 +85,11 @@ impl<'a> Trial<'a> {
         }
         let is_table = |field: &Field<'_>| matches!(field.node.val, Val::Table(_));
         let named = top.field("commands").filter(is_table).and_then(|field| field.entries("a table"));
-        let faults = top
-            .field("fault")
-            .filter(|field| matches!(field.node.val, Val::List(_)))
-            .and_then(|field| field.items("tables"));
-        let runs = faults.iter().flatten().filter_map(|fault| entry_field(fault, "run"));
+        let drawn = top.field("chaos").and_then(|chaos| entry_field(&chaos, "fault"));
+        let lists =
+            top.field("fault").into_iter().chain(drawn).filter(|it| matches!(it.node.val, Val::List(_)));
+        let faults = lists.filter_map(|field| field.items("tables")).flatten();
+        let runs = faults.filter_map(|fault| entry_field(&fault, "run"));
         for table in named.into_iter().flatten().map(|(_, field)| field).chain(runs) {
             if let Some(request) = entry_field(&table, "request") {
                 if !self.has_client_program {

@@ -10,7 +10,8 @@ use config::{Field, Problem, Section, Table, Val};
 use loads::{OpSpec, Replica, Shape};
 
 /// Tables and keys by their paths, with what each needs.
-pub const OF_KEYS: [(&str, Capability); 6] = [
+pub const OF_KEYS: [(&str, Capability); 7] = [
+    ("director", OwnCluster),
     ("job", Sandbox),
     ("group", Processes),
     ("members", Processes),
@@ -22,7 +23,8 @@ pub const OF_KEYS: [(&str, Capability); 6] = [
 type IsUsed = fn(&ClusterSpec) -> bool;
 
 /// The same for the keys that a group or a single node may have too.
-pub const OF_NODES: [(&str, Capability, IsUsed); 6] = [
+pub const OF_NODES: [(&str, Capability, IsUsed); 7] = [
+    ("forbid-in-log.file", Folders, |spec| spec.forbid_in_log.iter().any(|rule| rule.file.is_some())),
     ("cwd", Folders, |spec| spec.cwd.is_some()),
     ("image", Sandbox, |spec| spec.container.is_some()),
     ("names", Sandbox, |spec| !spec.names.is_empty()),
@@ -145,6 +147,12 @@ fn faults<'a>(top: &Section<'a>, workload: &Workload) -> Vec<Part<'a>> {
         Some(Part { unset: "chaos".to_owned(), ..Part::new(field, needs, "\"run\" draws from [commands]") })
     });
     parts.extend(drawn.find(is_refused));
+    let directed = find(top, "director.faults").and_then(|field| field.items("kinds")).unwrap_or_default();
+    let mut directed = directed.into_iter().filter_map(|field| {
+        let needs = kinds::find(field.text()?)?.needs;
+        Some(Part { unset: "director".to_owned(), ..Part::new(field, needs, WITHOUT) })
+    });
+    parts.extend(directed.find(is_refused));
     parts
 }
 
@@ -180,6 +188,7 @@ impl Workload {
         // A step of the setup may name keys.
         has_strangers
             && self.setup.is_empty()
+            && !self.director.as_ref().is_some_and(|director| director.has_operations)
             && self.requests.iter().all(|scheduled| scheduled.request.op.has_key)
             && clients(self, protocol).is_none()
     }

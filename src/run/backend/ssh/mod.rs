@@ -78,7 +78,8 @@ impl Ssh {
             opened.map(Arc::new).map_err(|why| format!("the host {destination} of {node} {why}"))
         })?;
         let places = survey::survey(workload, sessions)?;
-        let first_free = workload.faults.iter().map(|fault| fault.id + 1).max().unwrap_or_default();
+        let first_free = workload.faults.iter().map(|fault| fault.id + 1).max().unwrap_or_default()
+            + workload.directed_kinds().next().map_or(0, |_| workload::fault::schedule::MAX_SCHEDULED as u64);
         let filters = Filters::install(&workload.faults, &places, (recorder, first_free), false)?;
         let (filters, recorder) = (filters.map(OnceLock::from).unwrap_or_default(), Arc::clone(recorder));
         Ok(Self { folder: folder.clone(), places, recorder, filters, doubt: Mutex::default() })

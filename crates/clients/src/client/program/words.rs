@@ -141,6 +141,9 @@ pub(super) fn interpret(
         other => other.to_string().chars().take(ERROR_CHARS).collect(),
     };
     let mut answer = Answer::broken(outcome, request.value, error);
+    let output = Some(&json["value"]).filter(|value| !value.is_null() && !custom::is_too_deep(value));
+    answer.failed_output =
+        output.map(Value::from_json).filter(|output| output != request.value).map(Box::new);
     if json["type"] == "fail" {
         answer.hints.extend(node_named(&json["leader"], nodes)?.map(str::to_owned));
     }

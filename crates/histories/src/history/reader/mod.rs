@@ -73,6 +73,9 @@ pub struct Observed {
     /// What has ended the load before its time.
     #[doc(hidden)]
     pub cut_short: Option<String>,
+    /// What clients have returned for operations that did not succeed, by their index.
+    #[doc(hidden)]
+    pub failed_outputs: BTreeMap<u64, serde_json::Value>,
 }
 
 /// As [`read`], with what faults did to machines.
@@ -183,6 +186,11 @@ impl Reader {
             }
             (Process::Nemesis, _) if &*line.f == "cut-short" => {
                 observed.cut_short = line.members.value.to_json().as_str().map(str::to_owned);
+                Ok(())
+            }
+            (Process::Nemesis, _) if &*line.f == "failed-output" => {
+                let value = line.members.value.to_json();
+                observed.failed_outputs.extend(value["of"].as_u64().map(|of| (of, value["output"].clone())));
                 Ok(())
             }
             (Process::Nemesis, _) if &*line.f == "watched" => {

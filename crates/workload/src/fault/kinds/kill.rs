@@ -2,16 +2,17 @@
 
 use super::kind::{Fault, FaultKind};
 use super::node_fault::NodeFault;
+use super::process;
 use crate::fault::target::Target;
-use crate::fault::{Demand, HowDown};
+use crate::fault::{Demand, Hit, HowDown};
 use checks::Capability;
 
 pub(super) static KILL: FaultKind = FaultKind {
     name: "kill",
     about: "SIGKILL to the node's process group; it is started again when `for` has passed.",
     needs: &[Capability::Processes],
-    decode: |field, nodes| Target::decode(field, nodes).map(fault),
-    schema: Target::schema,
+    decode: |field, nodes| process::decode(field, nodes, Hit::Kill, fault),
+    schema: process::schema,
     draw: |_, target| fault(target),
     absent_for: None,
 };

@@ -5,6 +5,7 @@ pub use super::duration::duration_schema;
 pub(super) use kind::table;
 pub use kind::{Decode, Effect, Fault, FaultKind};
 pub(super) use membership::ANY_OUTSIDER;
+pub(super) use partition::ring_or_bridge;
 
 mod clock;
 mod corrupt;
@@ -22,6 +23,7 @@ mod node_fault;
 mod partition;
 mod pause;
 mod power_loss;
+mod process;
 mod reorder;
 mod reset;
 mod restart;

@@ -12,6 +12,7 @@ use crate::fault::target::{self, Target, minority};
 use crate::fault::{CLIENTS, Demand, Impairment};
 use checks::Capability;
 use config::{Field, Key, Val, key, table_schema};
+use histories::seed::Rng;
 
 pub(super) static PARTITION: FaultKind = FaultKind {
     name: "partition",
@@ -221,6 +222,24 @@ fn draw_any(draw: &mut Draw<'_>, target: Target) -> Box<dyn Fault> {
         1 => Partition::OneWay(Links::to_target(target)),
         _ => Partition::Isolate(target),
     })
+}
+
+/// For one in four of the partitions that `[chaos]` draws. These cut the links of any node, so the target must be any node too.
+pub(in crate::fault) fn ring_or_bridge(
+    kind: &FaultKind,
+    draw: &Draw<'_>,
+    target: &Target,
+) -> Option<Box<dyn Fault>> {
+    let is_any =
+        matches!(target, Target::One | Target::Random | Target::Minority | Target::Majority | Target::All);
+    // A stream of its own leaves the other partitions of a seed as they are without these.
+    let mut rng = Rng::new(draw.rng.clone().bits(), "shape");
+    match rng.below(8) {
+        _ if !std::ptr::eq(kind, &PARTITION) || !is_any || draw.members.len() < 3 => None,
+        0 => Some(Box::new(Partition::Ring)),
+        1 => Some(Box::new(Partition::Bridge(Target::One))),
+        _ => None,
+    }
 }
 
 impl Fault for Partition {

@@ -2,16 +2,17 @@
 
 use super::kind::{Fault, FaultKind};
 use super::node_fault::NodeFault;
-use crate::fault::Demand;
+use super::process;
 use crate::fault::target::Target;
+use crate::fault::{Demand, Hit};
 use checks::Capability;
 
 pub(super) static PAUSE: FaultKind = FaultKind {
     name: "pause",
     about: "SIGSTOP to the node's process group, SIGCONT when `for` has passed; connections stay open meanwhile.",
     needs: &[Capability::Processes],
-    decode: |field, nodes| Target::decode(field, nodes).map(fault),
-    schema: Target::schema,
+    decode: |field, nodes| process::decode(field, nodes, Hit::Pause, fault),
+    schema: process::schema,
     draw: |_, target| fault(target),
     absent_for: None,
 };

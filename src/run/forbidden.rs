@@ -1,0 +1,134 @@
+//! Searches the nodes' output and their log files for the lines that `forbid-in-log` forbids.
+
+use std::collections::BTreeMap;
+use std::fs::File;
+use std::io::{self, BufRead as _, BufReader, Read as _, Seek as _, SeekFrom};
+use std::os::unix::fs::{MetadataExt as _, OpenOptionsExt as _};
+use std::path::Path;
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use super::context::RunContext;
+use super::plan::NodePlan;
+use cluster::{Cluster, Forbidden, Search};
+use histories::history::recorder::Recorder;
+use workload::LogRule;
+
+/// How often files are read. A node that ends has its files read at once, before a fault changes them.
+const PERIOD: Duration = Duration::from_secs(1);
+/// A longer line is searched in parts of this many bytes.
+const PART_BYTES: u64 = 1 << 16;
+
+fn forbidden<'a>(
+    node: &str,
+    rules: impl Iterator<Item = &'a LogRule>,
+    recorder: &Arc<Recorder>,
+) -> Forbidden {
+    let (recorder, id) = (Arc::clone(recorder), node.to_owned());
+    let record = move |line| _ = recorder.forbidden(&id, &line);
+    Forbidden { patterns: rules.map(|rule| rule.pattern.clone()).collect(), listener: Box::new(record) }
+}
+
+/// Has forbidden lines recorded by the threads that read the node's output, so that none is missed when the run ends.
+pub(super) fn watch_output(node: &NodePlan, cluster: &Cluster, recorder: &Arc<Recorder>) {
+    let rules = node.forbid_in_log.iter().filter(|rule| rule.file.is_none());
+    if rules.clone().next().is_some() {
+        cluster.forbid_in_log(&node.process.id, forbidden(&node.process.id, rules, recorder));
+    }
+}
+
+/// How far the log files have been read.
+#[derive(Debug, Default)]
+pub(super) struct LogFiles {
+    /// By node and inode, so that a file that is rotated stays the same.
+    read: BTreeMap<(String, u64), Progress>,
+    /// The patterns of files of which one was seen.
+    seen: Vec<String>,
+    last: Option<Instant>,
+    error: Option<String>,
+}
+
+#[derive(Debug, Default)]
+struct Progress {
+    /// The bytes up to the end of its last whole line.
+    length: u64,
+    /// Its first bytes, which tell it from a later file with the same inode.
+    head: Vec<u8>,
+    search: Search,
+}
+
+impl LogFiles {
+    pub fn poll(&mut self, shared: &RunContext) {
+        if self.last.is_none_or(|last| last.elapsed() >= PERIOD) {
+            shared.plan.nodes.iter().for_each(|node| self.search(shared, node, false));
+            self.last = Some(Instant::now());
+        }
+    }
+
+    /// Searches what is new in the files of `node`. `has_ended`: no line will be completed.
+    pub fn search(&mut self, shared: &RunContext, node: &NodePlan, has_ended: bool) {
+        let id = &node.process.id;
+        if node.forbid_in_log.iter().all(|rule| rule.file.is_none()) {
+            return;
+        }
+        for (path, name) in shared.machines.written(id) {
+            let is_meant = |rule: &&LogRule| rule.file.as_ref().is_some_and(|file| file.matches(&name));
+            let rules: Vec<&LogRule> = node.forbid_in_log.iter().filter(is_meant).collect();
+            if rules.is_empty() {
+                continue;
+            }
+            let files = rules.iter().flat_map(|rule| &rule.file).map(ToString::to_string);
+            self.seen = histories::sorted(files.chain(self.seen.drain(..)));
+            let forbidden = forbidden(id, rules.into_iter(), &shared.recorder);
+            match self.read((id, &path), &forbidden, shared.recorder.elapsed(), has_ended) {
+                Err(error) if error.kind() != io::ErrorKind::NotFound => {
+                    self.error = Some(format!("{} of {id} could not be searched: {error}", name.display()));
+                }
+                _ => {}
+            }
+        }
+    }
+
+    fn read(
+        &mut self,
+        (node, path): (&str, &Path),
+        forbidden: &Forbidden,
+        now: Duration,
+        has_ended: bool,
+    ) -> io::Result<()> {
+        let mut file =
+            File::options().read(true).custom_flags(libc::O_NOFOLLOW | libc::O_NONBLOCK).open(path)?;
+        let (about, mut head) = (file.metadata()?, Vec::new());
+        (&file).take(256).read_to_end(&mut head)?;
+        let progress = self.read.entry((node.to_owned(), about.ino())).or_default();
+        if about.len() < progress.length || !head.starts_with(&progress.head) {
+            *progress = Progress::default();
+        }
+        progress.head = head;
+        file.seek(SeekFrom::Start(progress.length))?;
+        // A node may write faster than this reads.
+        let (mut lines, mut part) = (BufReader::new(file.take(about.len() - progress.length)), Vec::new());
+        while (&mut lines).take(PART_BYTES).read_until(b'\n', &mut part)? > 0 {
+            let is_whole = part.ends_with(b"\n") || has_ended && (part.len() as u64) < PART_BYTES;
+            if !is_whole && (part.len() as u64) < PART_BYTES {
+                break;
+            }
+            let text = String::from_utf8_lossy(&part);
+            progress.search.part(forbidden, now.as_secs_f64(), text.trim_end_matches(['\r', '\n']), is_whole);
+            progress.length += std::mem::take(&mut part).len() as u64;
+        }
+        Ok(())
+    }
+
+    /// Searches all files a last time. The error says why that has not shown them to be free of forbidden lines.
+    pub fn conclude(&mut self, shared: &RunContext) -> Result<(), String> {
+        shared.plan.nodes.iter().for_each(|node| self.search(shared, node, true));
+        let rules =
+            shared.plan.nodes.iter().flat_map(|node| &node.forbid_in_log).filter(|rule| !rule.is_optional);
+        let mut files = rules.flat_map(|rule| &rule.file).map(ToString::to_string);
+        let missing = files.find(|file| !self.seen.contains(file)).map(|file| {
+            format!("no node has written a file {file}, which `forbid-in-log` names; `optional = true` there allows that")
+        });
+        self.error.take().or(missing).map_or(Ok(()), Err)
+    }
+}

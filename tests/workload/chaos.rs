@@ -1,0 +1,44 @@
+//! What `[chaos]` draws.
+
+use std::collections::BTreeSet;
+
+use harness::fault::ScheduledFault;
+
+fn drawn(more: &str) -> Vec<ScheduledFault> {
+    let base = super::BASE.replace(r#""C"]"#, r#""C", "D", "E"]"#).replace("\"10s\"", "\"10m\"");
+    let base = base.replace("[[fault]]\nat = \"3s\"\nfor = \"4s\"\nkill = \"B\"\n", "");
+    super::parse(&format!("seed = 1\n{base}{more}")).unwrap_or_else(|errors| panic!("{errors}")).faults
+}
+
+#[test]
+fn partitions_include_rings_and_bridges_unless_nodes_are_named() {
+    let count = |targets: &str| {
+        let faults = drawn(&format!("[chaos]\nfaults = ['partition']\ntargets = {targets}"));
+        ["in a ring", "but for"]
+            .map(|words| faults.iter().filter(|fault| fault.label.contains(words)).count())
+    };
+    assert!(count("'one'").iter().all(|count| *count > 20), "{:?}", count("'one'"));
+    assert_eq!(count("['A', 'B']"), [0, 0]);
+}
+
+#[test]
+fn members_shrink_by_more_than_one() {
+    let faults = drawn("[members]\nleast = 3\n[chaos]\nfaults = ['join', 'leave']");
+    let sizes = faults.iter().scan(5, |size, fault| {
+        *size += if fault.f == "join" { 1 } else { -1 };
+        Some(*size)
+    });
+    assert_eq!(BTreeSet::from_iter(sizes), BTreeSet::from([3, 4, 5]));
+}
+
+#[test]
+fn each_fault_has_its_own_target_and_settings() {
+    let faults = drawn(
+        "[chaos]\nfault = [{ kill = 'all', for = '100ms' }, { corrupt-file = { node = 'one', path = 'wal/*' } }]",
+    );
+    let (kills, damages): (Vec<_>, Vec<_>) = faults.iter().partition(|fault| fault.f == "kill");
+    assert!(kills.len() > 100 && damages.len() > 100, "{} and {}", kills.len(), damages.len());
+    assert!(kills.iter().all(|it| it.target.len() == 5 && (it.until.unwrap() - it.at).as_millis() == 100));
+    assert!(damages.iter().all(|it| it.label.starts_with("corrupt wal/* of")));
+    assert_eq!(BTreeSet::from_iter(damages.iter().flat_map(|it| &it.target)).len(), 2);
+}

@@ -138,6 +138,10 @@ impl Process {
         }
     }
 
+    pub fn has_ended_well(&self) -> bool {
+        self.cluster.wait_exit(ID, Instant::now()).is_some_and(|status| status.code == Some(0))
+    }
+
     /// Whether it has printed a further line that nobody has read.
     pub fn has_more(&self) -> bool {
         self.printed.trim_ascii_start().contains(&b'\n')

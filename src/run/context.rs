@@ -11,7 +11,7 @@ use parking_lot::{Mutex, MutexGuard};
 use super::assertions::AssertionWatch;
 use super::backend::Backend;
 use super::commands::{Commands, Situations};
-use super::forbidden::LogFiles;
+use super::forbidden::{LogFiles, Searched};
 use super::happening::Input;
 use super::interrupt::Interrupt;
 use super::jail::Hosts;
@@ -237,6 +237,10 @@ impl RunContext {
         }
     }
 
+    pub(super) fn searched(&self) -> Searched<'_> {
+        Searched { plan: &self.plan, machines: &self.machines, recorder: &self.recorder }
+    }
+
     /// Tells the director, if there is one.
     pub(super) fn tell(&self, input: impl FnOnce() -> Input) {
         // This fails once the director has ended.
@@ -368,7 +372,10 @@ impl RunContext {
             Life { ended_ns: Some(0), expected, signal: exit.signal, code: exit.code, ..Life::default() };
         let log = if End::of(&ended) == Some(End::Ordered) { Vec::new() } else { exit.log.clone() };
         self.recorder.nemesis(Some(node), &Event::Exit { exit: exit.how(), expected, log });
-        self.plan.node(node).into_iter().for_each(|plan| self.log_files.lock().search(self, plan, true));
+        self.plan
+            .node(node)
+            .into_iter()
+            .for_each(|plan| self.log_files.lock().search(self.searched(), plan, true));
         self.tell(|| Input::Exited { node: node.to_owned(), expected });
         let how = match (exit.signal, exit.code) {
             (Some(signal), _) => format!("signal {signal}"),

@@ -3,13 +3,13 @@
 use std::collections::BTreeMap;
 use std::fs::File;
 use std::io::{self, BufRead as _, BufReader, Read as _, Seek as _, SeekFrom};
-use std::os::unix::fs::{MetadataExt as _, OpenOptionsExt as _};
+use std::os::unix::fs::{FileExt as _, MetadataExt as _, OpenOptionsExt as _};
 use std::path::Path;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use super::context::RunContext;
-use super::plan::NodePlan;
+use super::machines::NodeMachines;
+use super::plan::{ClusterPlan, NodePlan};
 use cluster::{Cluster, Forbidden, Search};
 use histories::history::recorder::Recorder;
 use workload::LogRule;
@@ -37,6 +37,14 @@ pub(super) fn watch_output(node: &NodePlan, cluster: &Cluster, recorder: &Arc<Re
     }
 }
 
+/// The parts of a run that a search of files needs.
+#[derive(Clone, Copy)]
+pub(super) struct Searched<'a> {
+    pub plan: &'a ClusterPlan,
+    pub machines: &'a NodeMachines,
+    pub recorder: &'a Arc<Recorder>,
+}
+
 /// How far the log files have been read.
 #[derive(Debug, Default)]
 pub(super) struct LogFiles {
@@ -52,35 +60,42 @@ pub(super) struct LogFiles {
 struct Progress {
     /// The bytes up to the end of its last whole line.
     length: u64,
-    /// Its first bytes, which tell it from a later file with the same inode.
-    head: Vec<u8>,
+    /// That line, which tells it from a file that was written anew.
+    tail: Vec<u8>,
     search: Search,
 }
 
 impl LogFiles {
-    pub fn poll(&mut self, shared: &RunContext) {
+    pub fn poll(&mut self, run: Searched<'_>) {
         if self.last.is_none_or(|last| last.elapsed() >= PERIOD) {
-            shared.plan.nodes.iter().for_each(|node| self.search(shared, node, false));
+            run.plan.nodes.iter().for_each(|node| self.search(run, node, false));
             self.last = Some(Instant::now());
         }
     }
 
     /// Searches what is new in the files of `node`. `has_ended`: no line will be completed.
-    pub fn search(&mut self, shared: &RunContext, node: &NodePlan, has_ended: bool) {
+    pub fn search(&mut self, run: Searched<'_>, node: &NodePlan, has_ended: bool) {
         let id = &node.process.id;
         if node.forbid_in_log.iter().all(|rule| rule.file.is_none()) {
             return;
         }
-        for (path, name) in shared.machines.written(id) {
-            let is_meant = |rule: &&LogRule| rule.file.as_ref().is_some_and(|file| file.matches(&name));
+        for (path, name) in run.machines.written(id) {
+            // Rotation appends a number or a date.
+            let unrotated = name.to_string_lossy();
+            let unrotated = Path::new(
+                unrotated.trim_end_matches(|letter: char| letter.is_ascii_digit() || ".-_".contains(letter)),
+            );
+            let is_meant = |rule: &&LogRule| {
+                rule.file.as_ref().is_some_and(|file| file.matches(&name) || file.matches(unrotated))
+            };
             let rules: Vec<&LogRule> = node.forbid_in_log.iter().filter(is_meant).collect();
             if rules.is_empty() {
                 continue;
             }
             let files = rules.iter().flat_map(|rule| &rule.file).map(ToString::to_string);
             self.seen = histories::sorted(files.chain(self.seen.drain(..)));
-            let forbidden = forbidden(id, rules.into_iter(), &shared.recorder);
-            match self.read((id, &path), &forbidden, shared.recorder.elapsed(), has_ended) {
+            let forbidden = forbidden(id, rules.into_iter(), run.recorder);
+            match self.read((id, &path), &forbidden, run.recorder.elapsed(), has_ended) {
                 Err(error) if error.kind() != io::ErrorKind::NotFound => {
                     self.error = Some(format!("{} of {id} could not be searched: {error}", name.display()));
                 }
@@ -98,13 +113,13 @@ impl LogFiles {
     ) -> io::Result<()> {
         let mut file =
             File::options().read(true).custom_flags(libc::O_NOFOLLOW | libc::O_NONBLOCK).open(path)?;
-        let (about, mut head) = (file.metadata()?, Vec::new());
-        (&file).take(256).read_to_end(&mut head)?;
+        let about = file.metadata()?;
         let progress = self.read.entry((node.to_owned(), about.ino())).or_default();
-        if about.len() < progress.length || !head.starts_with(&progress.head) {
+        let mut tail = vec![0; progress.tail.len()];
+        let is_there = file.read_exact_at(&mut tail, progress.length - progress.tail.len() as u64).is_ok();
+        if about.len() < progress.length || !is_there || tail != progress.tail {
             *progress = Progress::default();
         }
-        progress.head = head;
         file.seek(SeekFrom::Start(progress.length))?;
         // A node may write faster than this reads.
         let (mut lines, mut part) = (BufReader::new(file.take(about.len() - progress.length)), Vec::new());
@@ -115,16 +130,17 @@ impl LogFiles {
             }
             let text = String::from_utf8_lossy(&part);
             progress.search.part(forbidden, now.as_secs_f64(), text.trim_end_matches(['\r', '\n']), is_whole);
-            progress.length += std::mem::take(&mut part).len() as u64;
+            progress.length += part.len() as u64;
+            progress.tail = std::mem::take(&mut part);
         }
         Ok(())
     }
 
     /// Searches all files a last time. The error says why that has not shown them to be free of forbidden lines.
-    pub fn conclude(&mut self, shared: &RunContext) -> Result<(), String> {
-        shared.plan.nodes.iter().for_each(|node| self.search(shared, node, true));
+    pub fn conclude(&mut self, run: Searched<'_>) -> Result<(), String> {
+        run.plan.nodes.iter().for_each(|node| self.search(run, node, true));
         let rules =
-            shared.plan.nodes.iter().flat_map(|node| &node.forbid_in_log).filter(|rule| !rule.is_optional);
+            run.plan.nodes.iter().flat_map(|node| &node.forbid_in_log).filter(|rule| !rule.is_optional);
         let mut files = rules.flat_map(|rule| &rule.file).map(ToString::to_string);
         let missing = files.find(|file| !self.seen.contains(file)).map(|file| {
             format!("no node has written a file {file}, which `forbid-in-log` names; `optional = true` there allows that")

@@ -244,7 +244,7 @@ impl<'a> Running<'a> {
         while !self.load.is_finished() || !requests.is_empty() {
             while requests.try_join_next().is_some() {}
             shared.record_doubts();
-            shared.log_files.lock().poll(shared);
+            shared.log_files.lock().poll(shared.searched());
             if let Some(proved) = judge.poll(&stage) {
                 shared.progress.event(&RunEvent::Violation(proved.headline, proved.kind));
                 if fails_fast {
@@ -342,7 +342,7 @@ impl<'a> Running<'a> {
         }
         // If the replicas did not have the full time to converge, the history must not say that the phase ended.
         if ending == Ending::Settled {
-            shared.log_files.lock().conclude(&shared).unwrap_or_else(|why| outcome.fail(why));
+            shared.log_files.lock().conclude(shared.searched()).unwrap_or_else(|why| outcome.fail(why));
             shared.phase(Phase::Done);
         }
         for ineffective in leave(&self.outbox, self.nemesis, outcome) {

@@ -273,7 +273,7 @@ fn a_checker_gets_faults_and_failed_outputs_only_if_it_asks() {
     for (sees, counts) in
         [("[]", (false, false)), ("['faults']", (true, false)), ("['failed-outputs']", (false, true))]
     {
-        let lab = lab("cat > lines; echo '{\"judged\":1}'");
+        let lab = lab("cat > lines; echo '{\"judged\":1,\"violations\":[]}'");
         fs::write(lab.dir.path().join("client.sh"), client).unwrap();
         let sees = format!("--set=checkers.mine.sees={sees}");
         let fault = "--set=fault=[{ at = '0s', run = { command = 'true' } }]";

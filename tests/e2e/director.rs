@@ -120,7 +120,9 @@ fn its_mistake_is_told_with_its_line_after_the_heal() {
         (&format!("echo '[{twice}, {twice}]'"), "1 was written before"),
         ("echo broken >&2; exit 3", "ended before it had answered"),
     ] {
-        let lab = lab(&format!("*'\"healed\"'*) echo '[{{\"kill\": \"B\"}}]';;\n*'\"exited\"'*) {answer};;"));
+        let lab = lab(&format!(
+            "*'\"healed\"'*) echo '[{{\"kill\": \"B\", \"for\": \"50s\"}}]';;\n*'\"exited\"'*) {answer};;"
+        ));
         let results = run(&lab, &[]).expect_code(4).json();
         let failure = &results["failures"][0];
         assert!(failure["director"] == true && failure["what"].as_str().unwrap().contains(told), "{failure}");
@@ -137,6 +139,15 @@ fn one_that_stalls_is_ended() {
         "{results}"
     );
     lab.nothing_left();
+}
+
+#[test]
+fn a_skipped_fault_names_nodes_and_is_not_carried_out() {
+    let lab = lab(r#"*'"healed"'*) echo '[{"kill": "leader", "for": "1ms"}, {"client": 0, "f": "write"}]';;
+        *'"end"'*) exit;;"#);
+    let results =
+        run(&lab, &["--set=director.skip-faults=true", "--unset=checks.durability"]).expect_code(0).json();
+    assert_eq!((&events(&lab, "ended")[0]["target"], &results["faults"]), (&json!(["A"]), &json!([])));
 }
 
 /// A node is a shell that runs `helper.sh` beside the store, and starts neither again.
@@ -187,7 +198,7 @@ fn log_files_are_searched_with_exceptions() {
         (r#"{ pattern = "fatal", file = "other.log" }"#, 4),
         (r#"{ pattern = "fatal", file = "other.log", optional = true }"#, 0),
     ] {
-        let node = "sh -c 'sleep 0.05; mkdir logs; printf \"ok\\nfatal but harmless\" > logs/a.log; exec \"$@\"' sh {{ harness }} node lww";
+        let node = "sh -c 'sleep 0.05; mkdir logs; printf \"ok\\nfatal %070000d but harmless\" 0 > logs/a.log.1; exec \"$@\"' sh {{ harness }} node lww";
         let set = format!("--set=cluster.forbid-in-log=[{rule}]");
         let flags = [
             "--unset=director",
@@ -219,6 +230,27 @@ fn the_starter_passes_in_simulated_time_and_a_violation_under_it_shrinks() {
     harness("shrink results/directed/latest --simulate --for 20s --out small.toml").expect_code(0);
     let small: toml::Table = fs::read_to_string(lab.dir.path().join("small.toml")).unwrap().parse().unwrap();
     assert_eq!(small["director"]["skip-faults"].as_bool(), Some(true), "{small}");
+}
+
+#[test]
+#[ignore = "slow tier: needs python3"]
+fn a_client_that_is_left_to_its_load_commits_after_a_poll() {
+    let program = std::path::Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/sweep/programs.py");
+    let director = format!(
+        "--set=director={{ command = 'python3 -B {} director [] operations', operations = true }}",
+        program.display()
+    );
+    let flags = [
+        "--json",
+        "--simulate",
+        "--set=load.duration=3s",
+        "--set=load.clients=5",
+        "--set=load.rate=100",
+        &director,
+    ];
+    let lab = Lab::new("maelstrom-kafka");
+    lab.start_file(&crate::support::shipped("maelstrom/kafka.toml"), &flags).wait().expect_code(0);
+    assert!(fs::read_to_string(lab.history()).unwrap().contains(r#""type":"ok","f":"commit""#));
 }
 
 #[test]

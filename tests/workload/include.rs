@@ -68,6 +68,16 @@ fn a_path_is_relative_to_the_file_that_has_it() {
 }
 
 #[test]
+fn a_built_in_workload_brings_its_client_program() {
+    let own = "vars = { system = 'etcd', test = '{{ system }}/cas' }\ninclude = '{{ test }}'";
+    let program = load(&[("w.toml", own)], &[]).unwrap().client.program.unwrap();
+    assert!(
+        !program.built_in.is_empty()
+            || program.argv.iter().any(|word| word.ends_with("/etcd/etcd_client.py"))
+    );
+}
+
+#[test]
 fn a_mistake_is_told_in_its_file() {
     let told = |part: &str| {
         load(&[("w.toml", &format!("include = 'part.toml'\n{BASE}")), ("part.toml", part)], &[]).unwrap_err()
@@ -80,5 +90,11 @@ fn a_mistake_is_told_in_its_file() {
         "include = 7",
     ]
     .map(told);
-    insta::assert_snapshot!(all.join("\n"), @"");
+    insta::assert_snapshot!(all.join("\n"), @r#"
+    part.toml:2:13: `load.rate` is a string; expected a number from 0 to 1000000
+    part.toml:3:9: this is not TOML; unclosed array, expected `]`
+    part.toml:1:11: `include` makes a cycle: w.toml → part.toml → w.toml; expected a file that does not include this one
+    part.toml:1:11: `include` is "parts/lab3", which is not built in; did you mean `parts/lab2`?
+    part.toml:1:11: `include` is an integer; expected a list of files
+    "#);
 }

@@ -70,12 +70,23 @@ impl Faults {
             || self.asked.values().any(|it| it.ended.is_none() && !it.is_ending && it.target.contains(node))
     }
 
-    /// The change of a fault that was not carried out.
-    pub fn pretended(&self, id: u64, edge: Edge) -> Option<(&'static str, FaultChange)> {
+    /// The event of a fault that is not carried out. `None`: it has ended already.
+    pub fn pretend(&mut self, id: u64, edge: Edge, now: Duration) -> Option<Json> {
         let ScheduledFault { f, target, label, .. } =
-            &self.asked.get(&id).filter(|it| it.ended.is_none())?.fault;
-        let (target, label, took_effect) = (target.clone(), label.clone(), Some(false));
-        Some((f, FaultChange { fault: id, edge, target, label, took_effect, evidence: Default::default() }))
+            self.asked.get(&id).filter(|it| it.ended.is_none())?.fault.clone();
+        if Maintenance::of(f) == Some(Maintenance::Command) {
+            let silent = |node: &String| (node.clone(), json!({ "code": null, "lines": [] }));
+            self.printed.insert(id, target.iter().map(silent).collect());
+        }
+        let change = FaultChange {
+            fault: id,
+            edge,
+            target,
+            label,
+            took_effect: Some(false),
+            evidence: Default::default(),
+        };
+        Some(self.note(f, &change, now))
     }
 
     pub fn note_command(&mut self, MachineEvidence { of_fault, node, seen }: MachineEvidence) {

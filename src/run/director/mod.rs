@@ -96,7 +96,7 @@ impl Director {
         });
         let (done, until) = (self.ask(|done| Input::Healed(clients, done)), Instant::now() + limit);
         while done.recv_timeout(WATCH_POLL) == Err(RecvTimeoutError::Timeout) && !is_over() {
-            stage.shared.log_files.lock().poll(stage.shared);
+            stage.shared.log_files.lock().poll(stage.shared.searched());
             if Instant::now() >= until {
                 let limit = show_duration(limit);
                 outcome.notes.push(format!(

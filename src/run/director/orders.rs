@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use serde_json::value::RawValue;
 use serde_json::{Map, Value as Json};
 
 use clients::client::Protocol;
@@ -28,18 +29,21 @@ pub(super) struct Scope<'a> {
     pub nodes: &'a [String],
 }
 
-/// The orders on a line, each with its `name`. The error says what was expected.
-pub(super) fn parse(line: &str, scope: &Scope<'_>) -> Result<Vec<(Ordered, Json)>, String> {
-    let expected = "expected a list of orders in JSON, or [] for none; print all else to standard error";
-    let orders: Option<Vec<Map<String, Json>>> =
-        serde_json::from_str(line.trim_start_matches('\u{feff}')).map_err(|_| expected)?;
-    let named = |mut order: Map<String, Json>| {
-        // Typed languages print the members that an order does not have as null.
-        order.retain(|_, value| !value.is_null());
-        let name = order.shift_remove("name").unwrap_or_default();
-        Ok((one(order, scope)?, name))
-    };
-    orders.into_iter().flatten().map(named).collect()
+/// The orders on a line. Here and below, the error says what was expected.
+pub(super) fn parse(line: &str) -> Result<Vec<&RawValue>, &'static str> {
+    let orders = serde_json::from_str::<Option<_>>(line.trim_start_matches('\u{feff}'));
+    orders
+        .map(Option::unwrap_or_default)
+        .map_err(|_| "expected a list of orders in JSON, or [] for none; print all else to standard error")
+}
+
+/// An order and its `name`.
+pub(super) fn decode(text: &str, scope: &Scope<'_>) -> Result<(Ordered, Json), String> {
+    let mut order: Map<String, Json> = serde_json::from_str(text).map_err(|_| "expected an object")?;
+    // Typed languages print the members that an order does not have as null.
+    order.retain(|_, value| !value.is_null());
+    let name = order.shift_remove("name").unwrap_or_default();
+    Ok((one(order, scope)?, name))
 }
 
 fn one(mut order: Map<String, Json>, scope: &Scope<'_>) -> Result<Ordered, String> {

@@ -21,10 +21,11 @@ use histories::history::nemesis::Edge;
 use histories::seed::Rng;
 use reports::results::Failure;
 use reports::style::{clean, one_line};
+use workload::fault::roles::Roles;
 use workload::fault::roster::Roster;
 use workload::fault::schedule::MAX_SCHEDULED;
-use workload::fault::single;
 use workload::fault::world::Message;
+use workload::fault::{ScheduledFault, single};
 use workload::{Director, Workload};
 
 /// So many events are sent before their answers are read.
@@ -47,7 +48,7 @@ enum Due {
 
 struct Client {
     orders: UnboundedSender<Order>,
-    /// The name and the line of each order that has not ended.
+    /// The name and the text of each order that has not ended.
     waiting: VecDeque<(Json, Arc<str>)>,
 }
 
@@ -79,6 +80,10 @@ pub(super) struct Talk {
 
 fn quoted(line: &str) -> String {
     format!("`{}`", one_line(&clean(line), QUOTED_CHARS))
+}
+
+fn wrong(order: &str, why: &str) -> String {
+    format!("ordered {}: {why}", quoted(order))
 }
 
 fn clients(orders: Vec<UnboundedSender<Order>>) -> Vec<Client> {
@@ -167,9 +172,7 @@ impl Talk {
             {
                 events.extend(match entry.remove() {
                     Due::Timer(name) => Some(json!({ "type": "timer", "name": name })),
-                    Due::Pretended(id, edge) => {
-                        self.faults.pretended(id, edge).map(|(f, change)| self.faults.note(f, &change, now))
-                    }
+                    Due::Pretended(id, edge) => self.faults.pretend(id, edge, now),
                 });
             }
             self.exchange(process, events)?;
@@ -197,11 +200,7 @@ impl Talk {
                         "has fallen more than {behind} behind the operations; lower `rate` in [load]"
                     ));
                 }
-                self.of_operation(
-                    client,
-                    name,
-                    ended.map_err(|why| format!("answered {}: {why}", quoted(&line)))?,
-                )
+                self.of_operation(client, name, ended.map_err(|why| wrong(&line, &why))?)
             }
             Input::Fault(f, change) => self.faults.note(&f, &change, self.epoch.elapsed()),
             Input::Ready(node) => {
@@ -262,9 +261,12 @@ impl Talk {
         // If it has ended, its last answers show which event it did not survive.
         let sent = if lines.is_empty() { Ok(()) } else { process.write_line(lines.trim_end()) };
         for event in &events {
-            let answer = process
-                .read_line()
-                .map_err(|why| format!("{why} (the event was {})", quoted(&event.to_string())))?;
+            let answer = match process.read_line() {
+                Err(_) if event["type"] == "end" && process.has_ended_well() => return Ok(()),
+                answer => {
+                    answer.map_err(|why| format!("{why} (the event was {})", quoted(&event.to_string())))?
+                }
+            };
             self.carry_out(&answer)?;
         }
         sent?;
@@ -283,14 +285,20 @@ impl Talk {
             protocol: self.shared.targets.protocol(),
             nodes: self.roster.replicas(),
         };
-        let wrong = |why: String| format!("answered {}: {why}", quoted(line));
-        let (orders, line) = (orders::parse(line, &scope).map_err(wrong)?, Arc::<str>::from(line));
-        let is_open = self.is_open;
-        orders
-            .into_iter()
-            .filter(|_| is_open)
-            .try_for_each(|(order, name)| self.obey(order, name, &line))
-            .map_err(wrong)
+        let orders = orders::parse(line).map_err(|why| format!("answered {}: {why}", quoted(line)))?;
+        let decoded = orders.into_iter().map(|order| {
+            // Each order is quoted by itself, as a line may have very many.
+            let text = Arc::<str>::from(order.get());
+            orders::decode(&text, &scope)
+                .map(|order| (order, Arc::clone(&text)))
+                .map_err(|why| wrong(&text, &why))
+        });
+        for ((order, name), text) in decoded.collect::<Result<Vec<_>, _>>()? {
+            if self.is_open {
+                self.obey(order, name, &text).map_err(|why| wrong(&text, &why))?;
+            }
+        }
+        Ok(())
     }
 
     fn obey(&mut self, ordered: Ordered, name: Json, line: &Arc<str>) -> Result<(), String> {
@@ -316,7 +324,8 @@ impl Talk {
             Ordered::Wait(_) if self.due.len() >= MAX_WAITING => {
                 return Err(format!("it waits for {MAX_WAITING} times already"));
             }
-            Ordered::Wait(time) => self.wait(time, Due::Timer(name)),
+            // In simulated time nothing else would ever happen.
+            Ordered::Wait(time) => self.wait(time.max(Duration::from_millis(1)), Due::Timer(name)),
             Ordered::Fault(keys) => self.begin(keys, name)?,
             Ordered::End(name) => {
                 for id in self
@@ -346,6 +355,25 @@ impl Talk {
         roster
     }
 
+    /// Puts nodes in the place of the roles of a fault that is skipped, as the nemesis would.
+    fn aim(&self, fault: &mut ScheduledFault) {
+        let mut followers = self.roster_now().first_members();
+        let leader =
+            self.leader.as_deref().map(str::to_owned).or(followers.first().cloned()).unwrap_or_default();
+        followers.retain(|node| *node != leader);
+        let roles = Roles { leader: leader.clone(), leading: vec![leader.clone()], followers };
+        if let Some(effect) =
+            fault.pending.as_ref().and_then(|it| it.resolve(&fault.label, Some(&roles)).ok())
+        {
+            (fault.target, fault.label) = (effect.target, effect.label);
+        }
+        fault
+            .target
+            .iter_mut()
+            .filter(|node| !self.roster.contains(node))
+            .for_each(|node| node.clone_from(&leader));
+    }
+
     fn begin(&mut self, mut keys: toml::Table, name: Json) -> Result<(), String> {
         let (number, now) = (self.faults.count(), self.epoch.elapsed());
         if number >= MAX_SCHEDULED {
@@ -365,6 +393,7 @@ impl Talk {
         }
         fault.id = self.first_fault + number as u64;
         if self.spec.skips_faults {
+            self.aim(&mut fault);
             self.wait(Duration::ZERO, Due::Pretended(fault.id, Edge::Begin));
             fault.until.iter().for_each(|until| {
                 self.wait(PRETENDED.max(*until - now), Due::Pretended(fault.id, Edge::End))

@@ -51,7 +51,9 @@ pub fn covering(open: &[&'static FaultKind], turn: usize, scope: &Scope, rng: &m
 }
 
 fn disturbance(scope: &Scope, rng: &mut Rng) -> Plan {
-    let may_unseat = scope.has_elections && scope.hits_any && scope.free.iter().any(|kind| silences(kind));
+    let may_unseat = scope.has_elections
+        && scope.hits_any
+        && scope.kinds.iter().any(|kind| silences(kind.name) && scope.is_free(kind.name));
     if may_unseat && rng.below(4) > 0 {
         return succession(scope, rng);
     }

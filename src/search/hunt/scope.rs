@@ -27,8 +27,8 @@ pub struct Scope {
     pub kinds: Vec<&'static FaultKind>,
     /// The keys of each `[[chaos.fault]]`.
     pub written: Vec<Table>,
-    /// The kinds that may have other targets and settings than those.
-    pub free: Vec<String>,
+    /// The kinds that may have no other targets and settings than those.
+    pub bound: Vec<&'static str>,
     /// Names of nodes and words, as in `targets` of `[chaos]`; at least one.
     pub targets: Vec<String>,
     /// The nodes without clients that may be hit besides. They may hold the data, and no word but `all` means them.
@@ -79,7 +79,9 @@ impl Scope {
             (is_written(kind.name) || names.iter().any(|name| name == kind.name))
                 && (nodes.len() > 1 || !kind.is_on_links())
         };
-        let kinds = kinds::FAULTS.iter().copied().filter(is_meant).collect();
+        let kinds: Vec<&FaultKind> = kinds::FAULTS.iter().copied().filter(is_meant).collect();
+        let bound =
+            kinds.iter().map(|kind| kind.name).filter(|kind| names.iter().all(|name| name != kind)).collect();
 
         let mut targets = chaos("targets");
         if targets.is_empty() {
@@ -127,7 +129,7 @@ impl Scope {
             nodes,
             kinds,
             written,
-            free: names,
+            bound,
             targets,
             hits_any,
             may_lose_majority,
@@ -148,7 +150,7 @@ impl Scope {
 
     /// Whether a fault of this kind may have any target and settings.
     pub fn is_free(&self, kind: &str) -> bool {
-        self.permits(kind) && self.free.iter().any(|free| free == kind)
+        self.permits(kind) && !self.bound.contains(&kind)
     }
 
     pub fn permits(&self, kind: &str) -> bool {

@@ -235,3 +235,12 @@ fn the_first_plans_have_every_kind_and_reach_nodes_without_clients() {
     }
     assert!(open.is_empty(), "{open:?}");
 }
+
+#[test]
+fn a_fault_with_its_own_target_is_aimed_at_nothing_else() {
+    let chaos = "chaos={ fault = [{ kill = 'all' }, { pause = 'n2' }] }";
+    let scope = Scope::of(&workload("pubsub/chaos", &[chaos]));
+    let steps = (0..50).flat_map(|seed| aim::fresh(&scope, &mut Rng::new(seed, "own")).steps);
+    let drawn = histories::sorted(steps.map(|step| format!("{} {}", step.kind, step.value)));
+    assert_eq!(drawn, ["kill \"all\"", "pause \"n2\""]);
+}

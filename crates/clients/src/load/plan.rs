@@ -449,6 +449,12 @@ impl Stream {
         self.next_ordered(Order::default())
     }
 
+    /// What the load itself would do next: its [`Stream::follow_up`], if there is one.
+    pub(super) fn next_own(&mut self, order: Order) -> Planned {
+        let Some(planned) = self.follow_up() else { return self.next_ordered(order) };
+        Planned { node: order.node.unwrap_or(planned.node), ..planned }
+    }
+
     /// The next operation, with all that `order` leaves open drawn as usual. The generator may choose another operation or key.
     pub(super) fn next_ordered(&mut self, order: Order) -> Planned {
         let (at, number) = (self.plan.common_time().unwrap_or_else(|| self.next_at()), self.number);

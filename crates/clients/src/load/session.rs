@@ -183,7 +183,8 @@ impl Session {
     /// Performs one order of a director; the error says why it must not be.
     async fn obey(&mut self, order: Order, last_node: &mut Option<usize>, paced: bool) -> Result<(), String> {
         let (key, has_value, node) = (order.key.clone(), order.value.is_some(), order.node);
-        let mut planned = self.stream.next_ordered(order);
+        let mut planned =
+            if order.op.is_some() { self.stream.next_ordered(order) } else { self.stream.next_own(order) };
         if key.as_ref().is_some_and(|key| *key != planned.key) {
             return Err(format!(
                 "the load `{}` has chosen the key {} by itself: expected no `key`",

@@ -1,5 +1,7 @@
 //! Lines that a node must not print. They are searched for as they arrive, since only a part of a log is kept.
 
+use std::collections::BTreeMap;
+
 use histories::history::printed::{ForbiddenLine, without_colours};
 use regex::Regex;
 
@@ -26,6 +28,8 @@ pub struct Forbidden {
 pub struct Search {
     /// The indices of the patterns that have matched.
     matched: Vec<usize>,
+    /// By the index of a pattern: what a part of this line has matched, and whether one has matched an exception.
+    in_line: BTreeMap<usize, (Option<String>, bool)>,
     /// The end of the previous part, if the line is split.
     before: String,
 }
@@ -44,17 +48,32 @@ impl Search {
             self.before = text[boundary(&text, text.len().saturating_sub(OVERLAP_BYTES))..].to_owned();
             text.to_mut().push('\n');
         }
-        for (index, Pattern { regex: pattern, except }) in forbidden.patterns.iter().enumerate() {
-            let Some(found) = pattern.find_at(&text, from).filter(|_| !self.matched.contains(&index)) else {
-                continue;
-            };
-            if except.iter().any(|exception| exception.is_match(&text)) {
+        for (index, Pattern { regex, except }) in forbidden.patterns.iter().enumerate() {
+            let found = regex.find_at(&text, from).map(|found| found.start());
+            if self.matched.contains(&index)
+                || found.is_none() && is_last && !self.in_line.contains_key(&index)
+            {
                 continue;
             }
-            self.matched.push(index);
-            let start = boundary(&text, found.start().saturating_sub(SHOWN_BYTES));
-            let shown = text[start..boundary(&text, found.start() + SHOWN_BYTES)].trim_end().to_owned();
-            (forbidden.listener)(ForbiddenLine::new((at_s * 1e3) as u64, shown, pattern.as_str().to_owned()));
+            let (shown, is_allowed) = self.in_line.entry(index).or_default();
+            *is_allowed |= except.iter().any(|exception| exception.is_match_at(&text, from));
+            if let Some(at) = found.filter(|_| shown.is_none()) {
+                let around =
+                    boundary(&text, at.saturating_sub(SHOWN_BYTES))..boundary(&text, at + SHOWN_BYTES);
+                *shown = Some(text[around].trim_end().to_owned());
+            }
+            // A later part may have the exception.
+            if let Some(shown) = shown.take_if(|_| !*is_allowed && (is_last || except.is_empty())) {
+                self.matched.push(index);
+                (forbidden.listener)(ForbiddenLine::new(
+                    (at_s * 1e3) as u64,
+                    shown,
+                    regex.as_str().to_owned(),
+                ));
+            }
+        }
+        if is_last {
+            self.in_line.clear();
         }
     }
 }

@@ -32,7 +32,7 @@ impl MatrixSummary {
             format!("{} · {} · {cells} · {}", self.workload, names.join(" × "), checks::counted(runs, "run"));
         let mut out = format!("{}\n", style.paint(Paint::Strong, &style.wrap(&line, 2)));
         out.push_str(&self.tables(self.columns(), style));
-        for level in self.stale_levels() {
+        for level in self.stale_levels().into_iter().filter(|_| !self.has_unlike_loads()) {
             let line = format!(
                 "P(stale) of {} by the time since the last acknowledged write to the key",
                 reads(&level)
@@ -88,10 +88,22 @@ impl MatrixSummary {
     /// The columns for which at least one cell has a figure, by theme.
     fn columns(&self) -> Vec<Vec<Column>> {
         let mut themes = vec![self.outcomes()];
+        if self.has_unlike_loads() {
+            return themes;
+        }
         themes.extend(self.levels().iter().map(|level| self.staleness(level)));
         themes.extend([self.writes(), self.latencies(), self.rates()]);
         themes.retain(|theme| !theme.is_empty());
         themes
+    }
+
+    /// Whether two cells have no operation in common, as in a suite. Their figures cannot be compared.
+    fn has_unlike_loads(&self) -> bool {
+        let all = self.operations();
+        let own =
+            |cell: &MatrixCell| Vec::from_iter(all.iter().filter(|f| latency(&cell.figures, f).is_some()));
+        let each: Vec<_> = self.cells.iter().map(own).filter(|own| !own.is_empty()).collect();
+        each.iter().any(|one| each.iter().any(|other| one.iter().all(|f| !other.contains(f))))
     }
 
     fn outcomes(&self) -> Vec<Column> {

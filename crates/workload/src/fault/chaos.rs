@@ -403,6 +403,14 @@ fn leaves_a_majority(fault: &ScheduledFault, schedule: &[ScheduledFault], draw: 
                 && back_at(other).is_none_or(|until| fault.at <= until)
         })
         .collect();
+    // To the others, such a node is still a member.
+    let stopped = overlapping
+        .iter()
+        .filter(|other| other.at <= fault.at && is_stopped(other))
+        .flat_map(|it| &it.target);
+    let members =
+        BTreeSet::from_iter(draw.members.iter().chain(stopped.filter(|node| draw.roster.contains(node))))
+            .len();
     // The number of unavailable nodes only increases when a fault begins, so only these moments are checked.
     let moments = overlapping.iter().map(|other| other.at.max(fault.at)).chain([fault.at]);
     moments.into_iter().all(|moment| {
@@ -412,7 +420,7 @@ fn leaves_a_majority(fault: &ScheduledFault, schedule: &[ScheduledFault], draw: 
                 out.extend(out_of_service(other));
             }
         }
-        out.len() <= minority(draw.members.len())
+        out.len() <= minority(members)
     })
 }
 

@@ -20,6 +20,7 @@ pub use paths::map_words;
 const KEY: &str = "include";
 /// The most files that one workload may include, directly or not.
 const MAX_FILES: usize = 64;
+const MAX_NESTED: usize = 8;
 
 /// Replaces `include` in `root`, the document at `path`, by what it names. Returns the included files too.
 pub(super) fn resolve(
@@ -99,8 +100,13 @@ impl Reader<'_> {
 
     /// The names in `item`, one on each line.
     fn rendered(&self, item: &Field<'_>) -> Option<String> {
-        let values = self.vars.iter().map(|(name, value)| (name.clone(), Value::from(value.clone())));
-        template::render(item.text()?, &values.collect()).map_err(|error| error.report(item)).ok()
+        let values =
+            self.vars.iter().map(|(name, value)| (name.clone(), Value::from(value.clone()))).collect();
+        // Variables may use each other.
+        (0..MAX_NESTED).try_fold(item.text()?.to_owned(), |text, _| match text.contains('{') {
+            true => template::render(&text, &values).map_err(|error| error.report(item)).ok(),
+            false => Some(text),
+        })
     }
 
     /// The file `name` of `item`. One that is in the workload already is left out.

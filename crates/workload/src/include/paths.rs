@@ -2,7 +2,7 @@
 
 use std::path::{Path, PathBuf};
 
-use config::built_in::{instead_of, program_instead_of};
+use config::built_in::{self, PARTS, instead_of, program_instead_of};
 use config::{Entry, Node, Origin, Table, Val};
 
 /// The keys whose values are commands, and those whose values are paths.
@@ -12,10 +12,14 @@ const PATHS: &[&str] = &["protocol", "copy", "cwd", "build", "shared", "file"];
 /// Makes those paths in `root`, the workload at `path`, absolute that come from files in other folders.
 pub(super) fn anchor(root: &mut Table, path: &Path) {
     let folder_of = |file: &Path| Some(std::path::absolute(file).ok()?.parent()?.to_owned());
-    // A built-in part has no ending, and no files beside it.
+    // Built-in files have no ending, and parts have no files beside them.
     let other_folder = |at: &Origin| {
-        let name = Some(&at.included.as_ref()?.name).filter(|name| name.ends_with(".toml"))?;
-        folder_of(Path::new(name)).filter(|folder| Some(folder) != folder_of(path).as_ref())
+        let file = match &at.included.as_ref()?.name {
+            name if name.ends_with(".toml") => PathBuf::from(name),
+            name if name.starts_with(PARTS) => return None,
+            name => built_in::path(name),
+        };
+        folder_of(&file).filter(|folder| Some(folder) != folder_of(path).as_ref())
     };
     let found = |at: &Origin, name: &str| {
         let path = other_folder(at)?.join(name);

@@ -252,6 +252,9 @@ impl RunContext {
         if fault.cuts_clients(&self.plan.ids) && self.programs.is_none() {
             return Err("the clients have links only with a client program".to_owned());
         }
+        if fault.kills_process() && self.targets.port(0).is_none() {
+            return Err(workload::fault::ONE_PROGRAM.to_owned());
+        }
         match self.plan.offer.refusal(&fault.needs(&self.plan.ids)) {
             Some(why) => Err(format!("`{}` {why}", fault.f)),
             None => self.backend.admit(fault),

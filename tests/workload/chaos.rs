@@ -42,3 +42,11 @@ fn each_fault_has_its_own_target_and_settings() {
     assert!(damages.iter().all(|it| it.label.starts_with("corrupt wal/* of")));
     assert_eq!(BTreeSet::from_iter(damages.iter().flat_map(|it| &it.target)).len(), 2);
 }
+
+#[test]
+fn no_single_process_is_killed_of_a_node_that_is_asked_through_its_input() {
+    let text =
+        "include = 'broadcast/quiet'\nfault = [{ at = '1s', kill = { node = 'all', process = 'chat' } }]";
+    let errors = super::parse(text).unwrap_err().lines();
+    assert!(errors.contains("a kill of one process needs nodes that clients reach at a port"), "{errors}");
+}

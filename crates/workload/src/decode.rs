@@ -431,6 +431,15 @@ fn decode_all(root: &Table, path: &Path, overrides: &Overrides, sink: &Sink<'_>)
             protocol,
         );
     }
+    if protocol.is_some_and(sections::nodes::is_on_pipes)
+        && faults.iter().any(|fault| fault.kills_process())
+        && let Some(field) = top.field("fault").or_else(|| top.field("chaos"))
+    {
+        field.fail(
+            format!("is not possible: {}", crate::fault::ONE_PROGRAM),
+            "expected a kill of whole nodes",
+        );
+    }
     let mut workload = Workload {
         name: name?,
         about: about.to_owned(),

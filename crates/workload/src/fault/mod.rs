@@ -36,6 +36,10 @@ pub use demand::{AtCall, CLIENTS, Demand, Hit, HowDown, Work};
 pub use network::Impairment;
 pub use tracer::{Point, Traced};
 
+/// Why nodes that are asked through their standard input have no [`ScheduledFault::kills_process`]. The harness could not tell
+/// which of their lines come from before the kill.
+pub const ONE_PROGRAM: &str = "a kill of one process needs nodes that clients reach at a port";
+
 /// One fault of the expanded schedule. All times are relative to the start of the main phase.
 #[derive(Clone, Debug, PartialEq)]
 pub struct ScheduledFault {
@@ -71,6 +75,11 @@ pub struct Written {
 }
 
 impl ScheduledFault {
+    /// Whether it kills single processes of a node.
+    pub fn kills_process(&self) -> bool {
+        self.demands.iter().any(|demand| matches!(demand, Demand::Process { hit: Hit::Kill, .. }))
+    }
+
     /// Whether it needs the links of a client program, given the ids of the nodes.
     pub fn cuts_clients(&self, nodes: &[String]) -> bool {
         let is_theirs = |demand: &Demand| matches!(demand, Demand::Link { from, .. } if from == CLIENTS);

@@ -222,7 +222,7 @@ pub(crate) fn refuse_protocol(
     mut faults: impl Iterator<Item = &'static str>,
     protocol: &Protocol,
 ) {
-    if ![maelstrom::NAME, JSON_LINES].contains(&protocol.name()) && protocol.transport() != Transport::Stdio {
+    if !is_on_pipes(protocol) {
         return;
     }
     let changes = faults.any(|kind| Maintenance::of(kind).is_some_and(Maintenance::changes_members));
@@ -240,4 +240,9 @@ pub(crate) fn refuse_protocol(
             "expected a fixed list of equal nodes with this protocol",
         );
     }
+}
+
+/// Whether nodes are asked through their standard input.
+pub(crate) fn is_on_pipes(protocol: &Protocol) -> bool {
+    [maelstrom::NAME, JSON_LINES].contains(&protocol.name()) || protocol.transport() == Transport::Stdio
 }

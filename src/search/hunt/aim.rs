@@ -1,5 +1,6 @@
 //! Draws and changes plans. It knows where replicated systems are fragile in general, and nothing of any one of them.
 
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 use toml::Value;
@@ -34,9 +35,23 @@ pub fn fresh(scope: &Scope, rng: &mut Rng) -> Plan {
 }
 
 /// A plain plan with up to three of the kinds that are still `open`. From `turn` to turn, others come first and other nodes are hit.
-pub fn covering(open: &[&'static FaultKind], turn: usize, scope: &Scope, rng: &mut Rng) -> Plan {
+///
+/// `planned` counts the plans of each kind, and the rarest are taken: a kind is still open while its first run goes on beside this one.
+pub fn covering(
+    open: &[&'static FaultKind],
+    planned: &mut BTreeMap<&'static str, u32>,
+    turn: usize,
+    scope: &Scope,
+    rng: &mut Rng,
+) -> Plan {
     let is = |kind: &FaultKind, work| Maintenance::of(kind.name) == Some(work);
-    let mut kinds: Vec<_> = open.iter().copied().cycle().skip(turn).take(open.len().min(3)).collect();
+    let mut rarest = open.to_vec();
+    rarest.sort_by_key(|kind| planned.get(kind.name).copied());
+    rarest.truncate(3);
+    let mut kinds: Vec<_> = rarest.iter().copied().cycle().skip(turn).take(rarest.len()).collect();
+    for kind in &kinds {
+        *planned.entry(kind.name).or_default() += 1;
+    }
     // Without a spare, only a node that has left can join.
     if scope.nodes.members.spare.is_empty() && kinds.iter().any(|kind| is(kind, Maintenance::Join)) {
         kinds.retain(|kind| !is(kind, Maintenance::Leave));

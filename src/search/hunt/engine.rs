@@ -1,5 +1,6 @@
 //! The loop of a hunt: search until a new kind of violation appears, shrink it, and go on.
 
+use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
@@ -93,6 +94,7 @@ pub fn hunt(
         corpus: Corpus::default(),
         summary,
         started: 0,
+        planned: BTreeMap::new(),
         broken: 0,
     };
     for finding in hunt.resume(lines)? {
@@ -132,6 +134,8 @@ struct Hunt<'a> {
     summary: Summary,
     /// The number of runs that this part has begun.
     started: u64,
+    /// For each kind of fault, the number of runs that were begun to test it.
+    planned: BTreeMap<&'static str, u32>,
     /// The number of the last runs that could not be carried out.
     broken: u64,
 }
@@ -290,7 +294,7 @@ impl Hunt<'_> {
             Source::Aimed => {
                 let plan = match open.is_empty() {
                     true => self.corpus.next(scope, &mut rng),
-                    false => aim::covering(&open, number as usize, scope, &mut rng),
+                    false => aim::covering(&open, &mut self.planned, number as usize, scope, &mut rng),
                 };
                 let schedule = plan.schedule(scope).calmer(calm_ms);
                 (Some(plan), schedule)

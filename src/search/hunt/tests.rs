@@ -227,13 +227,24 @@ fn the_first_plans_have_every_kind_and_reach_nodes_without_clients() {
     let workload = workload("chaos", &["group=[{name='back',nodes=['db'],clients=false,command='true'}]"]);
     let subject = Subject::of(&workload, PlainWorkload::of(&workload));
     let (scope, mut rng) = (&subject.scope, Rng::new(1, "covering"));
-    let mut open = scope.kinds.clone();
+    let (mut open, mut planned) = (scope.kinds.clone(), Default::default());
     for turn in 0..scope.kinds.len() {
-        let plan = aim::covering(&open, turn, scope, &mut rng);
+        let plan = aim::covering(&open, &mut planned, turn, scope, &mut rng);
         subject.with(&plan.schedule(scope), 1).unwrap();
         open.retain(|kind| !plan.steps.iter().any(|step| step.kind == kind.name && step.target == "db"));
     }
     assert!(open.is_empty(), "{open:?}");
+}
+
+#[test]
+fn runs_that_begin_side_by_side_have_each_kind_before_one_is_repeated() {
+    let scope = Scope::of(&workload("chaos", &[]));
+    let (mut planned, mut rng) = (Default::default(), Rng::new(1, "covering"));
+    let plans = (0..scope.kinds.len().div_ceil(3))
+        .map(|turn| aim::covering(&scope.kinds, &mut planned, turn, &scope, &mut rng));
+    let tried = histories::sorted(plans.flat_map(|plan| plan.steps).map(|step| step.kind));
+    assert!(scope.kinds.len() > 6);
+    assert_eq!(tried, histories::sorted(scope.kinds.iter().map(|kind| kind.name.to_owned())));
 }
 
 #[test]

@@ -162,12 +162,17 @@ fn run_unpacked(more: Json, mut others: Json, sets: &[&str]) -> Ended {
 #[test]
 #[ignore = "slow tier: needs root"]
 fn a_right_store_on_an_undeclared_port_is_valid_beside_a_job_that_writes_to_it_as_root() {
-    let seed = "for key in k1 k2 demo; do harness client --node http://n1:40000 --retry 20 put $$key demo || exit; done";
-    let jobs = json!({ "seed": { "command": ["sh", "-c", seed] } });
-    let results = run_unpacked(json!({}), jobs.clone(), &[]).expect_code(0).json();
+    let jobs = |keys: &str| {
+        let put = "harness client --node http://n1:40000 --retry 20 put $$key demo";
+        json!({ "seed": { "command": ["sh", "-c", format!("for key in {keys}; do {put} || exit; done")] } })
+    };
+    let results = run_unpacked(json!({}), jobs("k1 k2 demo"), &[]).expect_code(0).json();
     assert!(results["notes"].to_string().contains("no fault hits: seed"), "{}", results["notes"]);
     // A step of the set-up may name keys, so the load's get no prefix, and may be those of the job.
-    let ended = run_unpacked(json!({}), jobs, &["--set=setup=[{ run = 'true' }]"]);
+    let setup = ["--set=setup=[{ run = 'sleep 0' }]"];
+    let ended = run_unpacked(json!({}), jobs("k1"), &setup);
+    assert!(ended.expect_code(3).stdout.contains("has data for k1 before the load"), "{}", ended.stdout);
+    let ended = run_unpacked(json!({}), jobs("demo"), &setup);
     assert!(matches!(ended.status.code(), Some(0 | 3)), "{}", ended.stdout);
     assert!(ended.json()["notes"].to_string().contains("seed sent data to the store"), "{}", ended.stdout);
 }

@@ -171,7 +171,7 @@ fn a_right_store_on_an_undeclared_port_is_valid_beside_a_job_that_writes_to_it_a
     // A step of the set-up may name keys, so the load's get no prefix, and may be those of the job.
     let setup = ["--set=setup=[{ run = 'sleep 0' }]"];
     let ended = run_unpacked(json!({}), jobs("k1"), &setup);
-    assert!(ended.expect_code(3).stdout.contains("has data for k1 before the load"), "{}", ended.stdout);
+    assert!(ended.expect_code(4).stdout.contains("has data for k1 before the load"), "{}", ended.stdout);
     let ended = run_unpacked(json!({}), jobs("demo"), &setup);
     assert!(matches!(ended.status.code(), Some(0 | 3)), "{}", ended.stdout);
     assert!(ended.json()["notes"].to_string().contains("seed sent data to the store"), "{}", ended.stdout);

@@ -42,6 +42,12 @@ const PROGRAMS: [(&str, &str); 7] = [
     ),
 ];
 
+/// `line` without a redirection or an alternative. Those within quotes are part of the command.
+fn alone(line: &str) -> &str {
+    let ends = line.match_indices(" > ").chain(line.match_indices(" || ")).map(|(at, _)| &line[..at]);
+    ends.filter(|command| shell_words::split(command).is_ok()).min().unwrap_or(line)
+}
+
 /// The commands of a page that begin with `harness`, each without that word, and its `curl` commands for a lab.
 fn commands(page: &str) -> [Vec<String>; 2] {
     let before = r#"(?:- (?:run: )?|\$ |setpriv .*|command: \[sh, -c, ")?"#;
@@ -52,7 +58,7 @@ fn commands(page: &str) -> [Vec<String>; 2] {
         let mut commands = Vec::new();
         // A synopsis is no command.
         for found in pattern.captures_iter(&text).filter(|found| !found[1].contains("--rubric FILE")) {
-            let command = found[1].split(" > ").next().unwrap().split(" || ").next().unwrap();
+            let command = alone(&found[1]);
             commands.extend(["1", "2", "3", "4"].map(|part| command.replace("${{ matrix.part }}", part)));
         }
         commands.dedup();

@@ -49,8 +49,8 @@ def read(path: str) -> list[Json]:
     return records
 
 
-def fold(forgets: bool = False) -> None:
-    write("snap/new", "w", [record for record in LOG if not forgets], syncs=FLAW != "unsynced-snapshot")
+def fold(is_first: bool = False) -> None:
+    write("snap/new", "w", [record for record in LOG if not is_first], syncs=FLAW != "unsynced-snapshot")
     try:
         os.rename("snap/new", "snap/all")
     except OSError:
@@ -92,9 +92,8 @@ def perform(asked: Json) -> Json:
         LOG.append({**asked, "number": len(LOG)})
         try:
             write("log", "a", LOG[-1:], syncs=CONTRACT == "synced" and FLAW != "unsynced-log")
-            if (len(LOG) - RECOVERED) % 3 == 0:
-                # The loss has to last: a search crashes a second load only at its end.
-                fold(forgets=FLAW == "second-load" and RECOVERED > 0)
+            if (count := len(LOG) - RECOVERED) % 3 == 0:
+                fold(is_first=FLAW == "second-load" and RECOVERED > 0 and count == 3)
         except OSError:
             os._exit(1)
     return {"id": asked["id"], "type": "ok", "seen": len(LOG) * (CONTRACT == "synced"), **apply(asked)}

@@ -29,19 +29,20 @@ pub struct Spot {
     patterns: Vec<Pattern>,
 }
 
-/// The points of a life, but for the end of a recovery, which is tried with the state itself. Of a second load, only the first of
-/// each kind counts.
+/// The points of a life, but for the end of a recovery, which is tried with the state itself.
 pub fn spots(life: &Life, home: &Home) -> Vec<Spot> {
-    let (mut spots, mut kinds) = (Vec::new(), BTreeSet::new());
-    for point in (0..life.recording.points.len()).filter(|point| life.stage(*point) != Stage::NewWrite) {
+    let spot = |point| {
         let crash = life.crash(point);
-        let shutdown = if life.stage(point) == Stage::Shutdown { "shutdown " } else { "" };
-        let kind = format!("{shutdown}{}", home.kind_of_point(&life.recording, &crash));
-        if life.course() != Some(Course::Load) || kinds.insert(kind.clone()) {
-            spots.push(Spot { point, kind, patterns: crash.distinct_patterns() });
-        }
-    }
-    spots
+        let stage = match life.stage(point) {
+            Stage::Shutdown => "shutdown ",
+            // As kinds of their own, they neither wait for the points of short recoveries nor keep these waiting.
+            _ if life.course() == Some(Course::Load) => "second load ",
+            _ => "",
+        };
+        let kind = format!("{stage}{}", home.kind_of_point(&life.recording, &crash));
+        Spot { point, kind, patterns: crash.distinct_patterns() }
+    };
+    (0..life.recording.points.len()).filter(|point| life.stage(*point) != Stage::NewWrite).map(spot).collect()
 }
 
 #[derive(Clone)]

@@ -81,6 +81,11 @@ fn has_succeeded(ran: &Ran) -> bool {
     ran.status.is_some_and(|status| status.code == Some(0))
 }
 
+/// How long a check may take after a crash, if it `ran` so without one.
+fn patience(ran: &Ran) -> Duration {
+    PATIENCE.1.max(ran.took * PATIENCE.0)
+}
+
 impl Tester<'_> {
     fn output_file(&self) -> PathBuf {
         outputs(self.common.scratch).join(self.number.to_string())
@@ -132,9 +137,7 @@ impl Tester<'_> {
                 ending(&checked)
             )));
         }
-        self.common
-            .prepared
-            .get_or_init(|| Prepared { files, check_within: PATIENCE.1.max(checked.took * PATIENCE.0) });
+        self.common.prepared.get_or_init(|| Prepared { files, check_within: patience(&checked) });
         Ok(())
     }
 
@@ -187,12 +190,9 @@ impl Tester<'_> {
     ) -> Result<Option<String>, Obstacle> {
         let end = State::new(run, run.last_point(), Pattern::All);
         let (files, printed) = (end.crash().files(&end.lost), end.printed());
-        let ran = self.shell(
-            (&commands.check, printed),
-            (files.clone(), run.recording.limit.is_none()),
-            None,
-            (self.common.time, stop),
-        )?;
+        let time = self.common.time;
+        let mut check = |files, within| self.shell((&commands.check, printed), files, None, (within, stop));
+        let ran = check((files.clone(), run.recording.limit.is_none()), time)?;
         if !has_succeeded(&ran) {
             return Err(Obstacle::Usage(format!(
                 "--check fails without any crash: after --run, it {}",
@@ -202,14 +202,8 @@ impl Tester<'_> {
         if !run.recording.steps.iter().any(|step| matches!(step.effect, Effect::Change(_))) {
             return Ok(Some("--run has changed no file, so a crash can lose nothing".to_owned()));
         }
-        let within = PATIENCE.1.max(ran.took * PATIENCE.0);
         for damaged in damaged(&files) {
-            if !has_succeeded(&self.shell(
-                (&commands.check, printed),
-                (damaged, false),
-                None,
-                (within, stop),
-            )?) {
+            if !has_succeeded(&check((damaged, false), patience(&ran))?) {
                 return Ok(None);
             }
         }

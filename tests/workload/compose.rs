@@ -249,6 +249,8 @@ fn a_key_is_carried_out_or_refused_or_makes_a_violation_doubtful() {
     }
     let accepted = load("of_next_year", json!(1), &["compose.accept=['of_next_year']"]).unwrap();
     assert!(accepted.cluster.doubts.is_empty() && accepted.assumed.concat().contains("of_next_year"));
+    let misspelled = load("read_only", json!(true), &["compose.accept=['dns', 'sysctl']"]).unwrap_err();
+    assert!(misspelled.contains("did you mean `sysctls`?"), "{misspelled}");
 }
 
 #[test]

@@ -121,6 +121,11 @@ fn joined(table: &str, key: &str) -> String {
     if table.is_empty() { key.to_owned() } else { format!("{table}.{key}") }
 }
 
+/// The paths of all keys of the specification.
+pub fn paths() -> impl Iterator<Item = String> {
+    rows().map(|(path, _)| path)
+}
+
 /// Of the key with this path, as in [`KEYS`].
 pub fn treatment(path: &str) -> Treatment {
     rows().find(|(known, _)| known == path).map_or(Differs, |(_, treatment)| treatment)

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use images::compose::keys::{Treatment, treatment};
+use images::compose::keys::{self, Treatment, treatment};
 use images::compose::{Condition, Project, Service};
 use images::{Error, Image, Source};
 use network::machine::Attachment;
@@ -16,7 +16,7 @@ use crate::fault::CLIENTS;
 use crate::fault::roster::CLUSTER;
 use crate::fault::target::WORDS;
 use crate::sections::cluster::MAX_NODES;
-use config::list;
+use config::{did_you_mean, list};
 
 /// A Compose file as it is run.
 #[derive(Debug, Default)]
@@ -64,6 +64,7 @@ pub(super) fn of<'a>(project: &'a Project, choices: &Choices) -> Result<Plan<'a>
     let (mut plan, wanted) = (Plan::default(), [store.clone(), others.clone()].concat());
     // Before any build, which takes longer.
     wanted.iter().try_for_each(|name| refuse_unsupported(project, name))?;
+    refuse_misspelled(project, &choices.accept)?;
     let of_service =
         |name: &str, Error { what, help }| Error { what: format!("service {name}: {what}"), help };
     let mut images = BTreeMap::new();
@@ -191,9 +192,23 @@ fn unusual<'a>(project: &'a Project, name: &str) -> impl Iterator<Item = (String
     owners.extend(service.secrets.iter().map(|used| format!("secrets.{}", used.source)));
     owners.extend(service.configs.iter().map(|used| format!("configs.{}", used.source)));
     let paths = owners.into_iter().filter_map(|owner| project.unusual.get(&owner)).flatten();
-    paths.map(|path| {
-        (path.trim_start_matches("services.*.").replace("*.", "").escape_debug().to_string(), treatment(path))
-    })
+    paths.map(|path| (key_at(path), treatment(path)))
+}
+
+/// One workload may serve many files, so a key is `accepted` also if this file lacks it.
+fn refuse_misspelled(project: &Project, accepted: &[String]) -> Result<(), Error> {
+    let of_file = project.unusual.values().flatten().cloned();
+    let known: Vec<String> = of_file.chain(keys::paths()).map(|path| key_at(&path)).collect();
+    let Some(wrong) = accepted.iter().find(|key| !known.contains(key)) else { return Ok(()) };
+    Err(Error::with_help(
+        format!("`compose.accept` has {wrong:?}, which is no key of this file or of Compose"),
+        did_you_mean(wrong, known.iter().map(String::as_str), "expected a key such as `sysctls`"),
+    ))
+}
+
+/// How messages and `compose.accept` name the key with this path.
+fn key_at(path: &str) -> String {
+    path.trim_start_matches("services.*.").replace("*.", "").escape_debug().to_string()
 }
 
 fn refuse_unsupported(project: &Project, name: &str) -> Result<(), Error> {

@@ -9,8 +9,12 @@ use config::units::show_duration;
 use histories::history::Maintenance;
 use histories::history::machine::{MachineEvidence, Seen};
 use histories::history::nemesis::{Edge, FaultChange};
-use workload::fault::{ScheduledFault, kinds, schedule};
-use workload::{PlainWorkload, Workload};
+use histories::seed::Rng;
+use workload::fault::roles::Roles;
+use workload::fault::roster::Roster;
+use workload::fault::schedule::{self, MAX_SCHEDULED};
+use workload::fault::{ScheduledFault, kinds, single};
+use workload::{Director, PlainWorkload, Workload};
 
 #[derive(Debug)]
 struct Asked {
@@ -27,15 +31,60 @@ struct Asked {
 
 #[derive(Debug, Default)]
 pub(super) struct Faults {
+    /// Those for which the nodes are prepared.
+    pub kinds: Vec<&'static str>,
+    seed: u64,
+    /// The number in the run of the first one.
+    first: u64,
     /// By their numbers in the run.
     asked: BTreeMap<u64, Asked>,
     /// What the commands of any fault have printed so far, by node.
     printed: BTreeMap<u64, BTreeMap<String, Json>>,
 }
 
+/// Puts nodes in the place of the roles of a fault that is skipped, as the nemesis would.
+pub(super) fn aim(fault: &mut ScheduledFault, roster: &Roster, leader: Option<&str>) {
+    let mut followers = roster.first_members();
+    let leader = leader.map(str::to_owned).or(followers.first().cloned()).unwrap_or_default();
+    followers.retain(|node| *node != leader);
+    let roles = Roles { leader: leader.clone(), leading: vec![leader.clone()], followers };
+    if let Some(effect) = fault.pending.as_ref().and_then(|it| it.resolve(&fault.label, Some(&roles)).ok()) {
+        (fault.target, fault.label) = (effect.target, effect.label);
+    }
+    fault.target.iter_mut().filter(|node| !roster.contains(node)).for_each(|node| node.clone_from(&leader));
+}
+
 impl Faults {
-    pub fn count(&self) -> usize {
-        self.asked.len()
+    pub fn new(workload: &Workload, director: &Director) -> Self {
+        let kinds = director.faults.iter().map(|kind| kind.name).collect();
+        Self { kinds, seed: workload.seed, first: workload.faults.len() as u64, ..Self::default() }
+    }
+
+    /// The next fault, from the keys of an order.
+    pub fn decode(
+        &self,
+        mut keys: toml::Table,
+        roster: &Roster,
+        now: Duration,
+    ) -> Result<ScheduledFault, String> {
+        let number = self.asked.len();
+        if number >= MAX_SCHEDULED {
+            return Err(format!("it has begun {MAX_SCHEDULED} faults already"));
+        }
+        // Who is a member is known only when the fault has its turn, so the nemesis looks at that, and not the schedule.
+        let is_optional =
+            keys.insert("optional".to_owned(), true.into()).map_or(Some(false), |it| it.as_bool());
+        let seed = Rng::new(self.seed, &format!("director/{number}")).bits();
+        let mut fault = single::decode(keys, roster, now, seed)?;
+        fault.drawn = is_optional.ok_or("expected true or false as `optional`")?;
+        if !self.kinds.contains(&fault.f) {
+            return Err(format!(
+                "the nodes are not prepared for `{}`: expected it in `faults` of [director]",
+                fault.f
+            ));
+        }
+        fault.id = self.first + number as u64;
+        Ok(fault)
     }
 
     pub fn add(&mut self, fault: ScheduledFault, name: Json) {

@@ -10,7 +10,7 @@ use std::time::{Duration, Instant};
 use serde_json::{Value as Json, json};
 use tokio::sync::mpsc::UnboundedSender;
 
-use super::faults::Faults;
+use super::faults::{self, Faults};
 use super::orders::{self, Ordered, Scope};
 use crate::checkers::Process;
 use crate::run::context::RunContext;
@@ -18,14 +18,10 @@ use crate::run::happening::Input;
 use clients::load::{Completed, LoadSpec, Order, SingleRequest};
 use config::units::show_duration;
 use histories::history::nemesis::Edge;
-use histories::seed::Rng;
 use reports::results::Failure;
 use reports::style::{clean, one_line};
-use workload::fault::roles::Roles;
 use workload::fault::roster::Roster;
-use workload::fault::schedule::MAX_SCHEDULED;
 use workload::fault::world::Message;
-use workload::fault::{ScheduledFault, single};
 use workload::{Director, Workload};
 
 /// So many events are sent before their answers are read.
@@ -57,8 +53,6 @@ pub(super) struct Talk {
     load: LoadSpec,
     roster: Roster,
     seed: u64,
-    /// The number of its first fault.
-    first_fault: u64,
     /// What the workload's `[[request]]`s write.
     requested: Vec<SingleRequest>,
     shared: Arc<RunContext>,
@@ -99,16 +93,15 @@ impl Talk {
         orders: Vec<UnboundedSender<Order>>,
     ) -> Self {
         Self {
+            faults: Faults::new(workload, &spec),
             spec,
             load: workload.load.clone(),
             roster: workload.roster.clone(),
             seed: workload.seed,
-            first_fault: workload.faults.len() as u64,
             requested: workload.requests.iter().map(|scheduled| scheduled.request.clone()).collect(),
             shared,
             nemesis,
             clients: clients(orders),
-            faults: Faults::default(),
             due: BTreeMap::new(),
             waits: 0,
             epoch: Instant::now(),
@@ -127,7 +120,8 @@ impl Talk {
         self.leader = self.shared.targets.leaders().leader_id();
         let init = json!({
             "type": "init", "seed": self.seed, "nodes": self.roster.nodes, "members": self.roster.first_members(),
-            "faults": self.spec.faults.iter().map(|kind| kind.name).collect::<Vec<_>>(), "leader": self.leader, "clients": self.load.clients, "duration_ms": self.load.duration.as_millis() as u64, "time_ms": 0,
+            "faults": self.faults.kinds, "leader": self.leader, "clients": self.load.clients,
+            "duration_ms": self.load.duration.as_millis() as u64, "time_ms": 0,
         });
         match process.write_line(&init.to_string()).and_then(|()| process.read_line()) {
             Ok(answer) => Ok((process, answer)),
@@ -355,49 +349,15 @@ impl Talk {
         roster
     }
 
-    /// Puts nodes in the place of the roles of a fault that is skipped, as the nemesis would.
-    fn aim(&self, fault: &mut ScheduledFault) {
-        let mut followers = self.roster_now().first_members();
-        let leader =
-            self.leader.as_deref().map(str::to_owned).or(followers.first().cloned()).unwrap_or_default();
-        followers.retain(|node| *node != leader);
-        let roles = Roles { leader: leader.clone(), leading: vec![leader.clone()], followers };
-        if let Some(effect) =
-            fault.pending.as_ref().and_then(|it| it.resolve(&fault.label, Some(&roles)).ok())
-        {
-            (fault.target, fault.label) = (effect.target, effect.label);
-        }
-        fault
-            .target
-            .iter_mut()
-            .filter(|node| !self.roster.contains(node))
-            .for_each(|node| node.clone_from(&leader));
-    }
-
-    fn begin(&mut self, mut keys: toml::Table, name: Json) -> Result<(), String> {
-        let (number, now) = (self.faults.count(), self.epoch.elapsed());
-        if number >= MAX_SCHEDULED {
-            return Err(format!("it has begun {MAX_SCHEDULED} faults already"));
-        }
-        // Who is a member is known only when the fault has its turn, so the nemesis looks at that, and not the schedule.
-        let is_optional =
-            keys.insert("optional".to_owned(), true.into()).map_or(Some(false), |it| it.as_bool());
-        let seed = Rng::new(self.seed, &format!("director/{number}")).bits();
-        let mut fault = single::decode(keys, &self.roster_now(), now, seed)?;
-        fault.drawn = is_optional.ok_or("expected true or false as `optional`")?;
-        if self.spec.faults.iter().all(|kind| kind.name != fault.f) {
-            return Err(format!(
-                "the nodes are not prepared for `{}`: expected it in `faults` of [director]",
-                fault.f
-            ));
-        }
-        fault.id = self.first_fault + number as u64;
+    fn begin(&mut self, keys: toml::Table, name: Json) -> Result<(), String> {
+        let (roster, now) = (self.roster_now(), self.epoch.elapsed());
+        let mut fault = self.faults.decode(keys, &roster, now)?;
         if self.spec.skips_faults {
-            self.aim(&mut fault);
+            faults::aim(&mut fault, &roster, self.leader.as_deref());
             self.wait(Duration::ZERO, Due::Pretended(fault.id, Edge::Begin));
-            fault.until.iter().for_each(|until| {
-                self.wait(PRETENDED.max(*until - now), Due::Pretended(fault.id, Edge::End))
-            });
+            if let Some(until) = fault.until {
+                self.wait(PRETENDED.max(until - now), Due::Pretended(fault.id, Edge::End));
+            }
         } else {
             self.shared.admit(&fault)?;
             // The nemesis outlives this thread.

@@ -1,10 +1,10 @@
 //! Searches the nodes' output and their log files for the lines that `forbid-in-log` forbids.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fs::File;
 use std::io::{self, BufRead as _, BufReader, Read as _, Seek as _, SeekFrom};
 use std::os::unix::fs::{FileExt as _, MetadataExt as _, OpenOptionsExt as _};
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
@@ -13,6 +13,7 @@ use super::plan::{ClusterPlan, NodePlan};
 use cluster::{Cluster, Forbidden, Search};
 use histories::history::recorder::Recorder;
 use workload::LogRule;
+use workload::fault::tree::Readable;
 
 /// How often files are read. A node that ends has its files read at once, before a fault changes them.
 const PERIOD: Duration = Duration::from_secs(1);
@@ -52,6 +53,10 @@ pub(super) struct LogFiles {
     read: BTreeMap<(String, u64), Progress>,
     /// The patterns of files of which one was seen.
     seen: Vec<String>,
+    /// By node: the symbolic links that patterns name, with each target that they had. An old one may have lines yet to be read.
+    links: BTreeMap<String, BTreeSet<(PathBuf, PathBuf)>>,
+    /// By node: such a link that led to none of its files at the last search.
+    strays: BTreeMap<String, Option<(PathBuf, PathBuf)>>,
     last: Option<Instant>,
     error: Option<String>,
 }
@@ -79,15 +84,32 @@ impl LogFiles {
         if node.forbid_in_log.iter().all(|rule| rule.file.is_none()) {
             return;
         }
-        for (path, name) in run.machines.written(id) {
+        let Readable { written, mut links } = match run.machines.readable(id) {
+            Ok(readable) => readable,
+            Err(error) => {
+                return self.error = Some(format!("the files of {id} could not be searched: {error}"));
+            }
+        };
+        let patterns = node.forbid_in_log.iter().flat_map(|rule| &rule.file);
+        links.retain(|(link, _)| patterns.clone().any(|pattern| pattern.leads_through(link)));
+        let stray =
+            links.iter().find(|(_, target)| !written.iter().any(|(_, name)| name.starts_with(target)));
+        self.strays.insert(id.clone(), stray.cloned());
+        let earlier = self.links.entry(id.clone()).or_default();
+        earlier.extend(links);
+        let links = earlier.clone();
+        for (path, name) in written {
             // Rotation appends a number or a date.
             let unrotated = name.to_string_lossy();
-            let unrotated = Path::new(
-                unrotated.trim_end_matches(|letter: char| letter.is_ascii_digit() || ".-_".contains(letter)),
-            );
-            let is_meant = |rule: &&LogRule| {
-                rule.file.as_ref().is_some_and(|file| file.matches(&name) || file.matches(unrotated))
-            };
+            let unrotated =
+                unrotated.trim_end_matches(|letter: char| letter.is_ascii_digit() || ".-_".contains(letter));
+            let mut names = vec![name.clone(), unrotated.into()];
+            for (link, target) in &links {
+                let rests = [&name, Path::new(unrotated)].map(|name| name.strip_prefix(target));
+                names.extend(rests.into_iter().flatten().map(|rest| link.iter().chain(rest).collect()));
+            }
+            let is_meant =
+                |rule: &&LogRule| rule.file.iter().any(|file| names.iter().any(|name| file.matches(name)));
             let rules: Vec<&LogRule> = node.forbid_in_log.iter().filter(is_meant).collect();
             if rules.is_empty() {
                 continue;
@@ -145,6 +167,13 @@ impl LogFiles {
         let missing = files.find(|file| !self.seen.contains(file)).map(|file| {
             format!("no node has written a file {file}, which `forbid-in-log` names; `optional = true` there allows that")
         });
-        self.error.take().or(missing).map_or(Ok(()), Err)
+        let stray = self.strays.iter().find_map(|(node, stray)| {
+            let (link, target) = stray.as_ref().map(|(link, target)| (link.display(), target.display()))?;
+            Some(format!(
+                "{link} of {node}, which `forbid-in-log` names, was not searched: it is a symbolic link to {target}, where {node} has \
+                 written no file of its own"
+            ))
+        });
+        self.error.take().or(stray).or(missing).map_or(Ok(()), Err)
     }
 }

@@ -198,6 +198,11 @@ impl NodeMachines {
         self.machines.get(node).and_then(|it| tree::written(&it.roots, self.since).ok()).unwrap_or_default()
     }
 
+    /// The same for a search of their text, which must not miss one.
+    pub fn readable(&self, node: &str) -> std::io::Result<tree::Readable> {
+        tree::readable(self.machines.get(node).map_or(&[], |it| &it.roots), self.since)
+    }
+
     /// Notes which files `node` did not read in a start that has just ended.
     pub fn learn(&self, node: &str, start: WatchedStart) {
         if let Some(machine) = self.machines.get(node) {

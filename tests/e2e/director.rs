@@ -197,8 +197,15 @@ fn log_files_are_searched_with_exceptions() {
         (r#""fatal""#, 0),
         (r#"{ pattern = "fatal", file = "other.log" }"#, 4),
         (r#"{ pattern = "fatal", file = "other.log", optional = true }"#, 0),
+        // Each of these also matches a harmless file.
+        (r#"{ pattern = "fatal", file = "*.soft" }"#, 1),
+        (r#"{ pattern = "fatal", file = "*.hard" }"#, 1),
+        (r#"{ pattern = "fatal", file = "*.stray" }"#, 4),
+        (r#"{ pattern = "fatal", file = "folder/*.log", optional = true }"#, 1),
     ] {
-        let node = "sh -c 'sleep 0.05; mkdir logs; printf \"ok\\nfatal %070000d but harmless\" 0 > logs/a.log.1; exec \"$@\"' sh {{ harness }} node lww";
+        let node = "sh -c 'sleep 0.05; mkdir logs; printf \"ok\\nfatal %070000d but harmless\" 0 > logs/a.log.1; \
+            touch b.soft b.hard b.stray; ln -s ../logs/a.log.1 logs/a.soft; ln logs/a.log.1 a.hard; ln -s /dev/null a.stray; \
+            ln -s \"$PWD/logs\" folder; exec \"$@\"' sh {{ harness }} node lww";
         let set = format!("--set=cluster.forbid-in-log=[{rule}]");
         let flags = [
             "--unset=director",

@@ -49,6 +49,15 @@ impl FilePattern {
         let mut ends = [0].into_iter().chain(path.match_indices('/').map(|(at, _)| at + 1));
         ends.any(|at| self.0.matches_with(&path[at..], options))
     }
+
+    /// Whether it matches `path`, or names it as a folder on the way to its files.
+    pub fn leads_through(&self, path: &Path) -> bool {
+        let text = self.0.as_str();
+        let folders = text.match_indices('/').map(|(at, _)| &text[..at]);
+        // A bare wildcard would take every link of the node for such a folder.
+        let mut named = folders.filter(|folder| folder.contains(|letter| !"*/".contains(letter)));
+        self.matches(path) || named.any(|folder| Self::new(folder).is_ok_and(|it| it.matches(path)))
+    }
 }
 
 impl fmt::Display for FilePattern {

@@ -1,9 +1,9 @@
-//! The files of a node that may be damaged.
+//! The files of a node that may be damaged or searched.
 
 use std::fs::{self, File, Metadata, OpenOptions};
 use std::io;
 use std::os::unix::fs::{MetadataExt as _, OpenOptionsExt as _};
-use std::path::{Path, PathBuf};
+use std::path::{Component, Path, PathBuf};
 use std::time::SystemTime;
 
 /// The most files and folders that are searched.
@@ -20,26 +20,69 @@ pub fn written(roots: &[Root], since: SystemTime) -> io::Result<Vec<Root>> {
     files(roots, |_, about| about.modified().is_ok_and(|modified| modified > since))
 }
 
-/// The regular files that are meant. No link is followed, as it may lead to files of the user.
+/// What can be read of a node's files.
+#[derive(Debug, Default)]
+pub struct Readable {
+    /// As [`written`], with the files that have several names.
+    pub written: Vec<Root>,
+    /// Its symbolic links and where they lead, both as the node sees them.
+    pub links: Vec<(PathBuf, PathBuf)>,
+}
+
+/// # Errors
+/// A folder cannot be read.
+pub fn readable(roots: &[Root], since: SystemTime) -> io::Result<Readable> {
+    let is_written = |about: &Metadata| about.is_file() && about.modified().is_ok_and(|it| it > since);
+    let own = roots.iter().find(|(_, seen_as)| seen_as.as_os_str().is_empty());
+    let mut readable = Readable::default();
+    for (path, name) in entries(roots, |_, about| about.is_symlink() || is_written(about))? {
+        let Ok(text) = fs::read_link(&path) else {
+            readable.written.push((path, name));
+            continue;
+        };
+        let mut target = name.parent().unwrap_or(&name).to_owned();
+        for part in text.components() {
+            match part {
+                Component::CurDir => {}
+                Component::ParentDir if target.file_name().is_some() => _ = target.pop(),
+                part => target.push(part),
+            }
+        }
+        let in_own = own.and_then(|(dir, _)| target.strip_prefix(dir).ok());
+        readable.links.push((name, in_own.unwrap_or(&target).to_owned()));
+    }
+    Ok(readable)
+}
+
+/// The regular files that are meant, but for those with a second name, which may be the user's.
 pub(super) fn files(roots: &[Root], is_meant: impl Fn(&Path, &Metadata) -> bool) -> io::Result<Vec<Root>> {
+    entries(roots, |name, about| about.is_file() && about.nlink() == 1 && is_meant(name, about))
+}
+
+/// All but folders. No link is followed, as it may lead to files of the user.
+fn entries(roots: &[Root], is_meant: impl Fn(&Path, &Metadata) -> bool) -> io::Result<Vec<Root>> {
     let (mut folders, mut found, mut entries) = (roots.to_vec(), Vec::new(), 0);
     folders.retain(|(folder, _)| folder.is_dir());
     while let Some((folder, seen_as)) = folders.pop() {
-        for entry in fs::read_dir(folder)? {
+        let listing = match fs::read_dir(folder) {
+            // A node that runs may just have removed a folder or a file.
+            Err(error) if error.kind() == io::ErrorKind::NotFound => continue,
+            listing => listing?,
+        };
+        for entry in listing {
             entries += 1;
             if entries > MAX_ENTRIES {
                 return Err(io::Error::other(format!("it has more than {MAX_ENTRIES} files")));
             }
             let entry = entry?;
             let about = match entry.metadata() {
-                // A node that runs may just have removed it.
                 Err(error) if error.kind() == io::ErrorKind::NotFound => continue,
                 about => about?,
             };
             let name = seen_as.join(entry.file_name());
             if about.is_dir() {
                 folders.push((entry.path(), name));
-            } else if about.is_file() && about.nlink() == 1 && is_meant(&name, &about) {
+            } else if is_meant(&name, &about) {
                 found.push((entry.path(), name));
             }
         }

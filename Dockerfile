@@ -1,4 +1,4 @@
-# An image with `harness` and `python3`. docs/ci.md has the options for `docker run`, and what works without them.
+# An image with `harness` and `python3`. docs/guides/ci.md has the options for `docker run`, and what works without them.
 #
 #     docker build -t harness .
 

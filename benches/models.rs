@@ -1,4 +1,4 @@
-//! The register of `docs/custom.md` in Python against the built-in one: `cargo bench --bench models -- [--only=TEXT]`.
+//! The register of `docs/guides/own-checkers.md` in Python against the built-in one: `cargo bench --bench models -- [--only=TEXT]`.
 //!
 //! Both judge the same 100,000 operations, in turns. *Judging* is the time from operations in memory to the verdict and its
 //! proof; for the model it includes starting and ending `python3`. *With reading* adds to both the time to parse the history's

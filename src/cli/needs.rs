@@ -51,7 +51,12 @@ mod tests {
             )
         };
         let table: String = needs.iter().map(row).collect();
-        let manual = std::fs::read_to_string(concat!(env!("CARGO_MANIFEST_DIR"), "/docs/needs.md")).unwrap();
-        assert!(manual.contains(&format!("|---|\n{table}\n")), "docs/needs.md should have:\n{table}");
+        let manual =
+            std::fs::read_to_string(concat!(env!("CARGO_MANIFEST_DIR"), "/docs/reference/compatibility.md"))
+                .unwrap();
+        assert!(
+            manual.contains(&format!("|---|\n{table}\n")),
+            "docs/reference/compatibility.md should have:\n{table}"
+        );
     }
 }

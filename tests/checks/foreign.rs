@@ -350,7 +350,7 @@ fn the_search_respects_its_budget() {
 /// Compares the examples in the documentation with the output.
 #[test]
 fn the_examples_in_the_documentation_are_up_to_date() {
-    let page = Path::new(env!("CARGO_MANIFEST_DIR")).join("docs/histories.md");
+    let page = Path::new(env!("CARGO_MANIFEST_DIR")).join("docs/guides/checking-histories.md");
     let page = std::fs::read_to_string(page).unwrap();
     let sample = page.split("<!-- check:begin -->\n").nth(1).unwrap();
     let sample = sample.split("<!-- check:end -->").next().unwrap();
@@ -376,6 +376,6 @@ fn the_examples_in_the_documentation_are_up_to_date() {
     assert_eq!(
         part(&sample),
         part(&printed),
-        "put this into docs/histories.md between the markers, indented"
+        "put this into docs/guides/checking-histories.md between the markers, indented"
     );
 }

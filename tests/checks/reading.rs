@@ -234,7 +234,7 @@ fn a_node_stopped_by_a_limit_is_recorded_even_after_the_run() {
 
 #[test]
 fn the_examples_in_the_documentation_are_read() {
-    let page = Path::new(env!("CARGO_MANIFEST_DIR")).join("docs/history-format.md");
+    let page = Path::new(env!("CARGO_MANIFEST_DIR")).join("docs/reference/history-format.md");
     let page = std::fs::read_to_string(page).unwrap();
     let examples = page.split("\n\n").filter(|part| part.starts_with("    {\"index\""));
     let examples: Vec<History> = examples.map(|lines| read(&format!("{lines}\n")).unwrap()).collect();

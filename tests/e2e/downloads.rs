@@ -72,7 +72,7 @@ fn as_root_the_gradescope_recipe_hides_the_rubric_and_ends_in_time_with_partial_
     let tries = format!("cat {0}/rubric.toml && exit 9\nrm -- {0}/short.toml && exit 9\n", source.display());
     fs::write(submission.join("node.sh"), tries + CLASS[0].1).unwrap();
 
-    let page = read(Path::new(env!("CARGO_MANIFEST_DIR")).join("docs/grading.md"));
+    let page = read(Path::new(env!("CARGO_MANIFEST_DIR")).join("docs/guides/grading.md"));
     let scripts = page.split_once("## Gradescope\n").unwrap().1.split("```sh\n").skip(1).take(2);
     for script in scripts.map(|block| block.split_once("```").unwrap().0) {
         let lines: Vec<&str> = script.lines().filter(|line| !line.starts_with("apt-get")).collect();

@@ -41,7 +41,7 @@ fn names_its_packages(workload: &str, missing: &str) {
     let install = results["failures"][0]["install"].as_str().unwrap_or_else(|| panic!("{results:#}"));
     // A comment for the shell may follow the command.
     let command = install.split('#').next().unwrap().trim_end();
-    assert!(include_str!("../../docs/systems.md").contains(command), "{command}");
+    assert!(include_str!("../../docs/guides/real-systems.md").contains(command), "{command}");
 }
 
 cases! {
@@ -64,7 +64,7 @@ cases! {
 }
 
 cases! {
-    #[ignore = "slow tier: needs the systems as docs/systems.md installs them, so `.ci/slow` leaves it out by default"]
+    #[ignore = "slow tier: needs the systems as docs/guides/real-systems.md installs them, so `.ci/slow` leaves it out by default"]
     installed_by_hand {
         patroni => passes("patroni/failover"),
         patroni_discards_what_the_old_primary_took => is_caught("patroni/failover", "synchronous=false", "set", "lost"),

@@ -57,7 +57,7 @@ fn local_reads_are_not_linearizable() {
 #[test]
 #[ignore = "slow tier: needs etcd"]
 fn serializable_reads_over_grpc_are_not_linearizable() {
-    let (_, example) = include_str!("../../docs/grpc.md").rsplit_once("```toml").unwrap();
+    let (_, example) = include_str!("../../docs/guides/grpc.md").rsplit_once("```toml").unwrap();
     let file = tempfile::NamedTempFile::new().unwrap();
     std::fs::write(&file, example.replace("```", "").replace("false", "true")).unwrap();
     let fault = "--set=fault=[{ at = '1s', for = '8s', partition = { isolate = 'leader' } }]";

@@ -78,7 +78,8 @@ impl Reader {
              def node(script, *arguments): os.execvp('python3', ['python3', '-B', {nodes:?} + '/' + script, *arguments])\n"
         );
         for (path, code) in PROGRAMS {
-            let store = if page.ends_with("quorum.md") { "quorum/quorum_ok.py" } else { "threading_ok.py" };
+            let store =
+                if page.ends_with("quorum-lab.md") { "quorum/quorum_ok.py" } else { "threading_ok.py" };
             reader.write(path, &format!("{head}{}\n", code.replace("threading_ok.py", store)));
         }
         reader.write("submissions/ada/store.py", &read("tests/nodes/threading_ok.py"));
@@ -248,24 +249,24 @@ cases! {
     #[ignore = "slow tier: needs python3"]
     every_command_works {
         readme => works("README.md"),
-        simulation_md => works("docs/simulation.md"),
-        lab_md => works("docs/lab.md"),
-        try_md => works("docs/try.md"),
-        live_md => works("docs/live.md"),
-        report_md => works("docs/report.md"),
-        quorum_md => works("docs/quorum.md"),
-        broadcast_md => works("docs/broadcast.md"),
-        pubsub_md => works("docs/pubsub.md"),
-        maelstrom_md => works("docs/maelstrom.md"),
-        isolation_md => works("docs/isolation.md"),
-        systems_md => works("docs/systems.md"),
-        grading_md => works("docs/grading.md"),
-        ci_md => works("docs/ci.md"),
-        shrink_md => works("docs/shrink.md"),
-        serve_md => works("docs/serve.md"),
-        hunt_md => works("docs/hunt.md"),
-        crash_md => works("docs/crash.md"),
-        histories_md => works("docs/histories.md"),
+        simulation_md => works("docs/guides/simulated-time.md"),
+        lab_md => works("docs/tutorials/first-lab.md"),
+        try_md => works("docs/guides/first-try.md"),
+        live_md => works("docs/guides/live-cluster.md"),
+        report_md => works("docs/guides/reading-reports.md"),
+        quorum_md => works("docs/guides/quorum-lab.md"),
+        broadcast_md => works("docs/guides/chat-lab.md"),
+        pubsub_md => works("docs/guides/log-lab.md"),
+        maelstrom_md => works("docs/guides/maelstrom.md"),
+        isolation_md => works("docs/guides/isolation-levels.md"),
+        systems_md => works("docs/guides/real-systems.md"),
+        grading_md => works("docs/guides/grading.md"),
+        ci_md => works("docs/guides/ci.md"),
+        shrink_md => works("docs/guides/shrinking.md"),
+        serve_md => works("docs/guides/browsing-results.md"),
+        hunt_md => works("docs/guides/hunting.md"),
+        crash_md => works("docs/guides/crash-points.md"),
+        histories_md => works("docs/guides/checking-histories.md"),
     }
 }
 

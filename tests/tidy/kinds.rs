@@ -1,4 +1,4 @@
-//! `docs/violations.md` has the kinds of violation that the checks name, and no others. A kind of one word cannot be told from
+//! `crates/checks/violations.md` has the kinds of violation that the checks name, and no others. A kind of one word cannot be told from
 //! other texts here; `Check::judge` asserts that it has an entry whenever a test provokes it.
 
 use std::collections::BTreeSet;
@@ -27,7 +27,7 @@ fn every_kind_of_violation_has_an_entry_and_every_entry_a_check() {
     let is_kind =
         |word: &&String| word.contains('-') && !known.contains(&word.as_str()) && !others.is_match(word);
     let unlisted = words.iter().filter(is_kind).filter(|word| kinds::of(word).is_none());
-    report("docs/violations.md has an entry for every kind:", unlisted.cloned().collect());
+    report("crates/checks/violations.md has an entry for every kind:", unlisted.cloned().collect());
     let unused = kinds::KINDS.iter().map(|kind| kind.name.to_owned()).filter(|name| !words.contains(name));
-    report("a check reports every kind in docs/violations.md:", unused.collect());
+    report("a check reports every kind in crates/checks/violations.md:", unused.collect());
 }

@@ -5,6 +5,7 @@
 
 mod circles;
 mod kinds;
+mod links;
 mod operations;
 mod paths;
 
@@ -429,7 +430,7 @@ fn the_documentation_names_what_is_shipped() {
     });
     // Checks and faults have a row in the table of their page.
     let rows = |page: &str, names: Vec<&str>| {
-        let page = read(root.join("docs").join(page));
+        let page = read(root.join("docs/reference").join(page));
         let row = |name: &str| (page.contains(&format!("\n| `{name}` |")), name.to_owned());
         names.into_iter().map(row).collect::<Vec<_>>()
     };
@@ -453,25 +454,6 @@ fn every_page_of_the_documentation_is_in_the_book() {
     assert!(!pages.is_empty());
     let missing = pages.into_iter().filter(|name| !summary.contains(&format!("]({name})"))).collect();
     report("docs/SUMMARY.md links every page:", missing);
-}
-
-/// Links between pages point to existing files.
-#[test]
-fn no_link_of_the_documentation_leads_nowhere() {
-    let link = Regex::new(r"\]\(([^)#:\s]+)(?:#[^)]*)?\)").unwrap();
-    let root = root();
-    let mut pages = files(&root.join("docs"), &["md"]);
-    pages.extend(
-        ["README.md", "ARCHITECTURE.md", "CONTRIBUTING.md", "CHANGELOG.md", "results/README.md"]
-            .map(|name| root.join(name)),
-    );
-    let mut problems = Vec::new();
-    for page in pages {
-        let text = fs::read_to_string(&page).unwrap();
-        let broken = link.captures_iter(&text).filter(|hit| !page.with_file_name("").join(&hit[1]).exists());
-        problems.extend(broken.map(|hit| format!("{}: {}", page.display(), &hit[1])));
-    }
-    report("links that lead nowhere:", problems);
 }
 
 /// Each rule must detect a known violation.

@@ -146,7 +146,7 @@ fn the_list_has_every_name() {
 
 #[test]
 fn init_writes_workloads_for_the_starter_and_overwrites_nothing() {
-    let pages = regex::Regex::new(r"docs/\w+\.md").unwrap();
+    let pages = regex::Regex::new(r"docs/[\w/-]+\.md").unwrap();
     for (system, set, count) in [
         ("lab2", "lab2", 15),
         ("quorum", "quorum/lab", 19),

@@ -1,4 +1,4 @@
-//! The tables of keys in `docs/workload.md`, generated from the JSON Schema.
+//! The tables of keys in `docs/reference/workload-keys.md`, generated from the JSON Schema.
 //!
 //! `UPDATE_DOCS=1 cargo test --test workload key_table` rewrites them.
 
@@ -122,7 +122,20 @@ fn tables(document: &Json) -> String {
         match name.as_str() {
             // tests/tidy/ requires a row for each check on that page.
             "checks" => {
-                sections += "The keys are the names in [Checks](checks.md), and those of your own [checkers](custom.md). It is required unless there are such.\n"
+                sections += "The keys are the names in [Checks](checks.md), and those of your own [checkers](../guides/own-checkers.md). It is required unless there are such.\n"
+            }
+            "group" => {
+                let cluster = &document["properties"]["cluster"]["properties"];
+                let (same, own): (Vec<_>, Vec<_>) =
+                    keys(table).partition(|(name, key)| cluster[name] == **key);
+                let same = Vec::from_iter(same.iter().map(|(name, _)| format!("`{name}`"))).join(", ");
+                let own: String = own.iter().map(|(name, _)| row(table, "", name)).collect();
+                let page = "[Groups](../guides/groups-and-upgrades.md#groups)";
+                write!(
+                    sections,
+                    "\n{HEAD}{own}\nThese are as in `[cluster]`: {same}. {page} says which are inherited.\n"
+                )
+                .unwrap();
             }
             _ => write!(sections, "\n{HEAD}{}", rows(table, "")).unwrap(),
         }
@@ -132,7 +145,7 @@ fn tables(document: &Json) -> String {
 
 #[test]
 fn the_page_on_workloads_has_every_key_of_the_schema() {
-    let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("docs/workload.md");
+    let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("docs/reference/workload-keys.md");
     let read = || std::fs::read_to_string(&path).unwrap();
     let page = read();
     let (before, rest) = page.split_once(BEGIN).unwrap();
@@ -145,6 +158,6 @@ fn the_page_on_workloads_has_every_key_of_the_schema() {
     let first_difference = page.lines().zip(expected.lines()).find(|(found, expected)| found != expected);
     assert!(
         page == expected,
-        "docs/workload.md is out of date; run `UPDATE_DOCS=1 cargo test --test workload key_table`\n{first_difference:#?}"
+        "docs/reference/workload-keys.md is out of date; run `UPDATE_DOCS=1 cargo test --test workload key_table`\n{first_difference:#?}"
     );
 }

@@ -354,7 +354,11 @@ fn who_promises_a_new_leader_takes_the_old_one_away_for_longer_than_an_election(
 fn pages() -> impl Iterator<Item = PathBuf> {
     let folder = Path::new(env!("CARGO_MANIFEST_DIR"));
     let docs = std::fs::read_dir(folder.join("docs")).unwrap().map(|entry| entry.unwrap().path());
-    let pages = docs.filter(|path| path.extension().is_some_and(|kind| kind == "md"));
+    let within = |path: PathBuf| {
+        let inner = std::fs::read_dir(&path).into_iter().flatten();
+        inner.map(|entry| entry.unwrap().path()).chain([path])
+    };
+    let pages = docs.flat_map(within).filter(|path| path.extension().is_some_and(|kind| kind == "md"));
     pages.chain([folder.join("README.md")])
 }
 

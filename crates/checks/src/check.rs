@@ -239,7 +239,11 @@ impl Check {
         };
         for kind in result.violations.iter().map(|violation| violation.kind) {
             let is_listed = || kinds::of(kind).is_some_and(|known| known.is_reported_by(self.name));
-            debug_assert!(is_listed(), "docs/violations.md has no headline of `{}` for `{kind}`", self.name);
+            debug_assert!(
+                is_listed(),
+                "crates/checks/violations.md has no headline of `{}` for `{kind}`",
+                self.name
+            );
         }
         result
     }

@@ -1,4 +1,4 @@
-//! The kinds of violation. Their one source is `docs/violations.md`, so that reports, `harness explain` and the manual agree.
+//! The kinds of violation. Their one source is `crates/checks/violations.md`, so that reports, `harness explain` and the manual agree.
 //!
 //! An entry there is a heading with its names, and four paragraphs: the rule, a list of headlines, `Example:` and `Usual causes:`.
 //! In a headline, `N` is the count, and `key(s)` and `was/were` follow it in number.
@@ -32,7 +32,7 @@ pub struct Headline {
     template: &'static str,
 }
 
-/// All kinds, by rank. The page is included through a link, as a published crate has only the files of its own folder.
+/// All kinds, by rank.
 pub static KINDS: LazyLock<Vec<Kind>> = LazyLock::new(|| parse(include_str!("../violations.md")));
 
 /// The kind with this name.

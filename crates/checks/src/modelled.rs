@@ -1,4 +1,4 @@
-//! Linearizability against a model that is a program. `docs/custom.md` has the protocol; the caller starts, limits and ends
+//! Linearizability against a model that is a program. `docs/guides/own-checkers.md` has the protocol; the caller starts, limits and ends
 //! the program.
 
 pub use histories::check::linearizability::program::Dialogue;

@@ -1,5 +1,5 @@
 //! What works with what. Faults, checks, commands and keys each name the capabilities that they need, and [`Offer::refusal`] compares
-//! these with what a run has. That gives the error before a run, the `unknown` on a stored one, and `docs/needs.md`.
+//! these with what a run has. That gives the error before a run, the `unknown` on a stored one, and `docs/reference/compatibility.md`.
 
 use Capability::*;
 

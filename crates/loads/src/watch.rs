@@ -1,4 +1,4 @@
-//! Watchers: the subscribers of a client program, which follow one key through all their subscriptions (`docs/watches.md`).
+//! Watchers: the subscribers of a client program, which follow one key through all their subscriptions (`docs/reference/watches.md`).
 
 use serde_json::json;
 

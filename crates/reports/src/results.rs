@@ -1,4 +1,4 @@
-//! `results.json`, schema 1. `docs/results.md` documents it for users; a test ensures that both agree.
+//! `results.json`, schema 1. `docs/reference/results.md` documents it for users; a test ensures that both agree.
 //!
 //! Fields may be added, but not renamed or removed without a new schema version. Fields added after the first
 //! release have defaults, so that older files remain readable.

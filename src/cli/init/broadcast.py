@@ -4,7 +4,7 @@
 
 config.py has the address of each process, this one included. Each line of standard input is a message to send.
 This process delivers messages as they arrive, so the orders differ. The steps that are left to you are marked TODO.
-The rules are in docs/broadcast.md, and `harness run broadcast/lab` tests them.
+The rules are in docs/guides/chat-lab.md, and `harness run broadcast/lab` tests them.
 """
 
 from __future__ import annotations

@@ -105,10 +105,18 @@ impl System {
     /// The path and text of the assignment, to which the hints of its workloads point.
     fn assignment(self) -> Option<(&'static str, &'static str)> {
         match self {
-            System::Lab2 => Some(("docs/lab.md", include_str!("../../../docs/lab.md"))),
-            System::Quorum => Some(("docs/quorum.md", include_str!("../../../docs/quorum.md"))),
-            System::Broadcast => Some(("docs/broadcast.md", include_str!("../../../docs/broadcast.md"))),
-            System::Pubsub => Some(("docs/pubsub.md", include_str!("../../../docs/pubsub.md"))),
+            System::Lab2 => {
+                Some(("docs/tutorials/first-lab.md", include_str!("../../../docs/tutorials/first-lab.md")))
+            }
+            System::Quorum => {
+                Some(("docs/guides/quorum-lab.md", include_str!("../../../docs/guides/quorum-lab.md")))
+            }
+            System::Broadcast => {
+                Some(("docs/guides/chat-lab.md", include_str!("../../../docs/guides/chat-lab.md")))
+            }
+            System::Pubsub => {
+                Some(("docs/guides/log-lab.md", include_str!("../../../docs/guides/log-lab.md")))
+            }
             System::Maelstrom => None,
         }
     }

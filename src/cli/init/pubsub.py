@@ -3,7 +3,7 @@
     python3 node.py --id n1 --config cluster.yaml --data-root DIR
 
 It answers clients, but n1 always leads and no node talks to its peers. The steps that are left to you are marked TODO.
-The rules are in docs/pubsub.md, and `harness run pubsub/lab` tests it.
+The rules are in docs/guides/log-lab.md, and `harness run pubsub/lab` tests it.
 """
 
 from __future__ import annotations

@@ -3,7 +3,7 @@
     NODE_ID=n1 PORT=8000 PEERS=http://127.0.0.1:8001,http://127.0.0.1:8002 WRITE_QUORUM=2 READ_QUORUM=2 python3 node.py
 
 It answers clients, but n1 always leads and no node talks to its peers. The steps that are left to you are marked TODO.
-The rules are in docs/quorum.md, and `harness run quorum/lab` tests them.
+The rules are in docs/guides/quorum-lab.md, and `harness run quorum/lab` tests them.
 """
 
 from __future__ import annotations

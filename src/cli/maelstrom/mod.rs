@@ -1,4 +1,4 @@
-//! `harness maelstrom`: Maelstrom's command line, as a translation to a workload. `docs/maelstrom.md` describes it.
+//! `harness maelstrom`: Maelstrom's command line, as a translation to a workload. `docs/guides/maelstrom.md` describes it.
 
 mod flags;
 pub(super) mod glomers;
@@ -78,7 +78,7 @@ pub fn main(args: &MaelstromArgs) -> ExitCode {
             own(&["run", NAME])
         )),
         Command::Doc => say(
-            "The protocol, the workloads and the services are described in docs/maelstrom.md of the harness.",
+            "The protocol, the workloads and the services are described in docs/guides/maelstrom.md of the harness.",
         ),
     };
     ExitCode::from(match ending {

@@ -1,4 +1,4 @@
-//! `grades.json`: all points, for programs. Documented for users in `docs/grading.md`.
+//! `grades.json`: all points, for programs. Documented for users in `docs/guides/grading.md`.
 
 use serde_json::{Value as Json, json};
 

@@ -17,7 +17,7 @@ use workload::Workload;
 /// What lets the harness create a network for each node, where that is commonly forbidden.
 const HOW_TO_ALLOW_NETWORKS: &str = if cfg!(target_os = "linux") {
     "On Ubuntu 24.04 and on GitHub's runners, allow it with `sudo sysctl kernel.apparmor_restrict_unprivileged_userns=0`. In \
-     Docker, start the container with `--security-opt seccomp=unconfined --security-opt apparmor=unconfined`. See docs/ci.md"
+     Docker, start the container with `--security-opt seccomp=unconfined --security-opt apparmor=unconfined`. See docs/guides/ci.md"
 } else {
     "Only Linux has network namespaces"
 };

@@ -1,4 +1,4 @@
-//! One history for each anomaly: its name, the levels that forbid it, and its picture in `docs/isolation.md`.
+//! One history for each anomaly: its name, the levels that forbid it, and its picture in `docs/guides/isolation-levels.md`.
 
 use std::fmt::Write as _;
 use std::path::Path;
@@ -132,7 +132,7 @@ fn a_transaction_that_writes_many_keys_is_seen_whole_or_not_at_all() {
 /// `UPDATE_DOCS=1` writes the pictures anew.
 #[test]
 fn the_documentation_has_the_picture_of_each_anomaly() {
-    let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("docs/isolation.md");
+    let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("docs/guides/isolation-levels.md");
     let page = std::fs::read_to_string(&path).unwrap();
     let mut expected = page.clone();
     for (name, kind, weakest, rounds) in EXAMPLES {

@@ -1,4 +1,4 @@
-//! The register of `docs/custom.md` in Python against the built-in one. `crates/checks/src/modelled/tests.rs` has the fast tier.
+//! The register of `docs/guides/own-checkers.md` in Python against the built-in one. `crates/checks/src/modelled/tests.rs` has the fast tier.
 
 mod python;
 

@@ -1,4 +1,4 @@
-//! The model of `docs/custom.md`, run by Python.
+//! The model of `docs/guides/own-checkers.md`, run by Python.
 
 use std::io::{BufRead as _, BufReader, Write as _};
 use std::process::{Child, ChildStdout, Command, Stdio};
@@ -8,7 +8,7 @@ use histories::check::linearizability::program::Dialogue;
 
 /// The source of the register in the manual, with other members in its first line.
 pub fn register(first_line: &str) -> String {
-    let page = include_str!("../../../docs/custom.md");
+    let page = include_str!("../../../docs/guides/own-checkers.md");
     let mut sources = page.split("```python\n").skip(1).filter_map(|rest| rest.split("```").next());
     let source = sources.find(|source| source.contains("\"initial\": None"));
     source.expect("the page has a model in Python").replace("\"initial\": None", first_line)

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Solutions of the assignment in docs/broadcast.md that differ from the bundled chat: `assignment.py [WORD…] p1`.
+"""Solutions of the assignment in docs/guides/chat-lab.md that differ from the bundled chat: `assignment.py [WORD…] p1`.
 
 Without a word it is ISIS over UDP, as the rules describe it. With `sequencer` the last process orders all messages, and with
 `hides-own` no process prints its own. The other words are mistakes: `no-tie-break`, `no-queue` and `keeps-sent`.

@@ -49,7 +49,7 @@ fn files_are_found_from_the_workloads_folder() {
 
 #[test]
 fn the_examples_in_the_documentation_are_understood() {
-    let page = std::fs::read_to_string("docs/protocols.md").unwrap();
+    let page = std::fs::read_to_string("docs/reference/protocols.md").unwrap();
     let examples: Vec<&str> =
         page.split("```toml\n").skip(1).filter_map(|rest| rest.split("```").next()).collect();
     assert!(!examples.is_empty());

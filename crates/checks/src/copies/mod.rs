@@ -1,5 +1,5 @@
 //! The record of copies: which nodes hold data, which are known to have had a write, and which may have lost it since
-//! (`docs/soundness.md`). Whoever excuses a loss, or counts a fault as a test of the data, asks here.
+//! (`docs/background/soundness.md`). Whoever excuses a loss, or counts a fault as a test of the data, asks here.
 //!
 //! What is not known counts for the system in the first case, and against the test in the second.
 

@@ -2,7 +2,7 @@
 //!
 //! A protocol file is TOML. It has one table for each operation: those of a load, such as `[read]` and `[write]`,
 //! `[snapshot]` (everything a node holds), `[status]` (its role and term) and `[ready]`
-//! (whether it is up). `docs/protocols.md` documents the format; `workloads/protocols/lab2.toml`
+//! (whether it is up). `docs/reference/protocols.md` documents the format; `workloads/protocols/lab2.toml`
 //! is a complete example, and the source of the built-in protocol `lab2`.
 //!
 //! The meaning of an answer is that of the first matching `[[…answer]]` rule of the operation. If none matches:

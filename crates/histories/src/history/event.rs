@@ -1,4 +1,4 @@
-//! Values, numbers and versions, as in `history.jsonl`. `docs/history-format.md` describes that file.
+//! Values, numbers and versions, as in `history.jsonl`. `docs/reference/history-format.md` describes that file.
 
 use std::cmp::Ordering;
 use std::fmt;

@@ -1,6 +1,6 @@
 //! The history of a run: the operations of all clients with their results, and the faults.
 //!
-//! On disk it has one JSON object per line (`history.jsonl`, see `docs/history-format.md`). In memory it is a [`History`], with
+//! On disk it has one JSON object per line (`history.jsonl`, see `docs/reference/history-format.md`). In memory it is a [`History`], with
 //! invocations and completions paired, and the processes, faults and phases of the run.
 
 #[doc(hidden)]

@@ -322,7 +322,7 @@ fn a_file_of_the_first_release_is_readable() {
     assert!(error.contains("results.json:2:14: not a results.json of this harness"), "{error}");
 }
 
-/// `docs/results.md` must list all fields.
+/// `docs/reference/results.md` must list all fields.
 #[test]
 fn every_field_is_documented() {
     fn names(json: &Json, free: &[&str], out: &mut std::collections::BTreeSet<String>) {
@@ -362,10 +362,11 @@ fn every_field_is_documented() {
     let json = serde_json::to_value(&results).unwrap();
     names(&json, &["evidence", "stats", "version", "value"], &mut fields);
     let page =
-        std::fs::read_to_string(concat!(env!("CARGO_MANIFEST_DIR"), "/../../docs/results.md")).unwrap();
+        std::fs::read_to_string(concat!(env!("CARGO_MANIFEST_DIR"), "/../../docs/reference/results.md"))
+            .unwrap();
     let missing: Vec<&String> = fields.iter().filter(|name| !page.contains(&format!("`{name}`"))).collect();
     assert!(fields.len() > 50, "{fields:?}");
-    assert!(missing.is_empty(), "docs/results.md says nothing of {missing:?}");
+    assert!(missing.is_empty(), "docs/reference/results.md says nothing of {missing:?}");
 }
 
 #[test]

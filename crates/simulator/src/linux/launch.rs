@@ -44,7 +44,7 @@ fn wait_for_caller() {
 
 fn refused(error: &io::Error) -> io::Error {
     io::Error::other(format!(
-        "simulated time needs user namespaces with their own /proc, and ptrace, which this machine refuses ({error}); docs/ci.md \
+        "simulated time needs user namespaces with their own /proc, and ptrace, which this machine refuses ({error}); docs/guides/ci.md \
          says how to allow them"
     ))
 }

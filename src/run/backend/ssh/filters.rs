@@ -153,7 +153,10 @@ impl Filters {
             return Err(refuse(fault, why));
         }
         if Impact::of(fault.f) == Some(Impact::DelaysMessages) && !self.has_queues {
-            return Err(refuse(fault, "the hosts need `tc` and netem for it (docs/hosts.md)".to_owned()));
+            return Err(refuse(
+                fault,
+                "the hosts need `tc` and netem for it (docs/guides/ssh-hosts.md)".to_owned(),
+            ));
         }
         self.has_loss.fetch_or(Impact::of(fault.f) == Some(Impact::LosesDatagrams), Ordering::Relaxed);
         Ok(())

@@ -1,4 +1,4 @@
-//! `watch`: watchers get the events that the workload promises them (`docs/watches.md`).
+//! `watch`: watchers get the events that the workload promises them (`docs/reference/watches.md`).
 //!
 //! **Definition.** The writes of a key that took effect have one order, which agrees with real time and with positions. A
 //! *stream* is what a watcher gets from a subscription and from those that resume it. It may begin anywhere, but no later than

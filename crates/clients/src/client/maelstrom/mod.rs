@@ -1,4 +1,4 @@
-//! Clients of nodes that speak Maelstrom's protocol (`docs/maelstrom.md`). They send through the
+//! Clients of nodes that speak Maelstrom's protocol (`docs/guides/maelstrom.md`). They send through the
 //! [router](network::router).
 //!
 //! | event | an operation that changes something | any other |

@@ -1,4 +1,4 @@
-//! A node that is its own client program: a library behind the lines of JSON (`docs/clients.md`).
+//! A node that is its own client program: a library behind the lines of JSON (`docs/guides/client-programs.md`).
 //!
 //! The process is a node like any other, so only faults end it and start it again. Nothing but its [`Conduct`] outlives it.
 //!

@@ -1,4 +1,4 @@
-//! Client programs: the user's own driver, behind lines of JSON on standard input and output (`docs/clients.md`).
+//! Client programs: the user's own driver, behind lines of JSON on standard input and output (`docs/guides/client-programs.md`).
 //!
 //! | event | outcome | the process |
 //! |---|---|---|

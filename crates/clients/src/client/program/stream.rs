@@ -1,4 +1,4 @@
-//! The lines with which a client program serves a subscription (`docs/watches.md`): an `ok`, events, and a `fail` as its end.
+//! The lines with which a client program serves a subscription (`docs/reference/watches.md`): an `ok`, events, and a `fail` as its end.
 
 use serde_json::{Value as Json, json};
 use tokio::sync::mpsc;

@@ -6,7 +6,7 @@
 //!
 //! | format | content |
 //! |---|---|
-//! | `jsonl` | one JSON object a line, as `docs/history-format.md` describes; also Jepsen's JSON one object after another |
+//! | `jsonl` | one JSON object a line, as `docs/reference/history-format.md` describes; also Jepsen's JSON one object after another |
 //! | `jepsen-json` | a JSON array of such objects |
 //! | `jepsen-edn` | EDN maps `{:process 0, :type :invoke, :f :read, :value nil}` in a vector, a list or one after another |
 //! | `porcupine-log` | lines `0 :invoke :read nil`, alone as in Jepsen's `history.txt` or in its logs |

@@ -1,4 +1,4 @@
-//! Linearizability against a model that is a program (`docs/custom.md`), for the other crates of `harness`.
+//! Linearizability against a model that is a program (`docs/guides/own-checkers.md`), for the other crates of `harness`.
 //!
 //! The search and the proofs are those of the built-in models. They get one of two machines for each object: a [`Table`] of
 //! all steps if it has few states, else one that is [`Asking`] as it goes. One thread does all, as there is one program.

@@ -1,4 +1,4 @@
-//! Speaks the protocol of `docs/custom.md`: asks a program for steps, checks its answers, and remembers them.
+//! Speaks the protocol of `docs/guides/own-checkers.md`: asks a program for steps, checks its answers, and remembers them.
 
 use std::collections::VecDeque;
 

@@ -9,12 +9,15 @@ from contextlib import ExitStack, contextmanager
 
 from image import of_store
 from plan import Plan, python
+from surroundings import STARTED, STOPPING
 from wire import Json
 
 # In the place of ssh: it runs the command on this machine.
 SSH = shlex.join(["sh", "-c", 'for last; do [ "$last" != -G ] || exit; done; SSH_CONNECTION="- - 127.0.0.1 -" exec sh -c "$last"', "ssh"])
 PORT = 8000
+PUBLISHED_PORT = 18000
 SUBNET = "172.28.5"
+FIXED_ADDRESS = f"{SUBNET}.10"
 
 
 def on_a_host(plan: Plan) -> None:
@@ -41,13 +44,15 @@ def project(plan: Plan) -> Json:
     image, holder, store = str(of_store(plan.folder.parent, "v1")), plan.nodes[0], plan.workload["compose.store"]
     services: Json = {}
     volumes: Json = {}
-    network: Json = {"name": "sweep_default"}
-    at = f"{SUBNET}.10" if plan.has("fixed-address") else holder
+    networks: Json = {"default": {"name": "sweep_default"}}
     for node in store + [node for group in plan.workload.get("group", []) for node in group["nodes"]]:
+        network = "side" if node in plan.store.get("hidden_from", {}) else "default"
+        at = FIXED_ADDRESS if plan.has("fixed-address") and network == "default" else holder
+        at, port = ("gateway", PUBLISHED_PORT) if plan.has("published-port") else (at, PORT)
         service = services[node] = {
             "image": image,
-            "command": ["sh", "-c", f"exec python3 -SB /app/store.py /store.json {node} $$VERSION {PORT} {at} {PORT}"],
-            "networks": {"default": None},
+            "command": ["sh", "-c", f"exec python3 -SB /app/store.py /store.json {node} $$VERSION {PORT} {at} {port}"],
+            "networks": {network: None},
             "volumes": [{"type": "bind", "source": str(plan.folder / "store.json"), "target": "/store.json", "read_only": True}],
         }
         if node not in store or not plan.has("no-declared-port"):
@@ -59,14 +64,25 @@ def project(plan: Plan) -> Json:
             service["tmpfs"] = ["/scratch"]
         if plan.has("stop-signal"):
             service["stop_signal"] = "SIGUSR1"
+        if plan.has("post-start"):
+            service["post_start"] = [{"command": ["touch", STARTED]}]
+        if plan.has("pre-stop"):
+            service["pre_stop"] = [{"command": ["touch", STOPPING]}]
+        if plan.has("published-port"):
+            service["extra_hosts"] = ["gateway=host-gateway"]
         if plan.has("job"):
             service["depends_on"] = {"prepare": {"condition": "service_completed_successfully", "required": True}}
     if plan.has("job"):
         services["prepare"] = {"image": image, "command": ["sleep", "0.1"], "networks": {"default": None}}
-    if plan.has("fixed-address"):
-        services[holder]["networks"]["default"] = {"ipv4_address": at}
-        network["ipam"] = {"config": [{"subnet": f"{SUBNET}.0/24"}]}
-    return {"name": "sweep", "services": services, "networks": {"default": network}, "volumes": volumes}
+    if plan.has("published-port"):
+        services[holder]["ports"] = [{"target": PORT, "published": str(PUBLISHED_PORT), "protocol": "tcp"}]
+    if plan.has("separate-networks"):
+        services[holder]["networks"]["side"] = None
+        networks["side"] = {"name": "sweep_side"}
+    if plan.has("fixed-address separate-networks"):
+        services[holder]["networks"]["default"] = {"ipv4_address": FIXED_ADDRESS}
+        networks["default"]["ipam"] = {"config": [{"subnet": f"{SUBNET}.0/24"}]}
+    return {"name": "sweep", "services": services, "networks": networks, "volumes": volumes}
 
 
 @contextmanager

@@ -18,6 +18,11 @@ class Store(Enum):
         return verdict in ("broken", wrong.get(self))
 
 
+def cut_off(plan: Plan) -> list[str]:
+    """The nodes of a right store that never reached the holder. That might otherwise pass as one of the few unknown runs."""
+    return [node for node in plan.nodes[1:] if not plan.store["flaw"] and not (plan.folder / f"notes/{node}.reached").exists()]
+
+
 def classify(plan: Plan, unknown_outcomes: int) -> Store:
     if not plan.store["flaw"]:
         return Store.RIGHT

@@ -7,9 +7,10 @@ from dataclasses import dataclass
 from pathlib import Path
 from random import Random
 
-from backends import PORT, in_compose, on_a_host
+from backends import FIXED_ADDRESS, PORT, in_compose, on_a_host
 from over_grpc import PROTO
 from plan import Plan, ms, python
+from surroundings import own_network
 from wire import Json
 
 Change = Callable[[Plan], None]
@@ -286,6 +287,31 @@ OF_COMPOSE = [
 ]
 
 
+def finds_holder(plan: Plan) -> None:
+    plan.store.update(finds_by=plan.features[-1], machine_network=own_network())
+
+
+def pre_stop(plan: Plan) -> None:
+    plan.store["pre_stop"] = True
+    # Few faults send a stop signal, so one is added, unless it would upset the moment of a flaw.
+    down = [fault.get("kill") for fault in plan.workload["fault"] if "for" not in fault]
+    if not plan.store["flaw"] and (up := [node for node in plan.nodes if node not in down]):
+        plan.fault("restart", up[0])
+
+
+SEARCHES = "broadcast multicast ping"
+# The ways to the holder, and the hooks. The store depends on each, as surroundings.py and `project` in backends.py show.
+SURROUNDINGS = [
+    Feature("post-start", 0.4, lambda p: p.store.update(post_start=True), needs="compose"),
+    Feature("pre-stop", 0.4, pre_stop, needs="compose"),
+    Feature("separate-networks", 0.4, lambda p: p.store.update(hidden_from={"B": [FIXED_ADDRESS, PORT]}), needs="compose", unless="single"),
+    # A proxy carries a published port even with `packets`, so faults of packets would find nothing to hit.
+    Feature("published-port", 0.75, lambda p: None, needs="compose", unless="single undeclared-port corrupt drop duplicate reorder"),
+    # The nodes of the other backends share the machine's network.
+    *(Feature(how, 0.2, finds_holder, needs="local simulated compose", unless=f"single published-port {SEARCHES}") for how in SEARCHES.split()),
+]
+
+
 def directed_faults(plan: Plan) -> None:
     faults, plan.workload["fault"] = plan.workload["fault"], []
     kinds = sorted({key for fault in faults for key in fault} - {"at", "for"})
@@ -347,6 +373,11 @@ def draw(seed: int, folder: Path, simulate: bool = False) -> Plan:
     one_of([backend for backend in BACKENDS if backend.name == "simulated" or not simulate])
     for feature in OF_COMPOSE if plan.has("compose") else []:
         if plan.rng.random() < feature.chance:
+            feature.switch_on(plan)
+    # With a stream of its own, this table can change while a seed draws the same from all others.
+    apart = Random(f"surroundings {seed}")
+    for feature in SURROUNDINGS:
+        if apart.random() < feature.chance and feature.fits(plan):
             feature.switch_on(plan)
     for feature in SPELLINGS:
         if plan.rng.random() < feature.chance and feature.fits(plan):

@@ -3,7 +3,8 @@
 Why it is right without a flaw: one fixed node, the holder, puts all changes into one log, and syncs each before anybody
 sees it. The others pass a change on, once. A front passes reads on too. A replica has a prefix of the log, and catches
 up before each read, or with `lagging` before its first. So the store is linearizable, but for lagging reads, and loses
-nothing while the holder keeps its file. A monitor only asks whether the holder is there.
+nothing while the holder keeps its file. A monitor only asks whether the holder is there. A node that has to find the holder
+first can find no other node, as no other answers, and until then it refuses what it would pass on.
 """
 
 import json
@@ -17,6 +18,7 @@ from binascii import crc32
 import over_grpc
 from flaw import Flaw
 from state import apply, reads_only, replay
+from surroundings import enter, find
 from wire import STATUS, Json, ask, receive, send
 
 REFUSAL = {"type": "fail", "error": "not now"}
@@ -32,6 +34,7 @@ class Node:
         self.changed = threading.Condition()
         self.log: list[Json] = []
         self.caught_up = False
+        self.found: str | None = None
         if self.role in ("holder", "replica"):
             self.recover()
         time.sleep(settings.get("start_s", 0))
@@ -59,9 +62,20 @@ class Node:
         self.flaw.forgotten(self.log)
         self.changed.notify_all()
 
+    def ask_holder(self, request: Json) -> Json:
+        (host, port), how = self.holder, self.settings.get("finds_by")
+        if not (found := (self.found or find(how, host)) if how else host):
+            return REFUSAL
+        answer = ask(found, port, request, 0.6)
+        # The search begins anew after each failure, so that faults hit it too.
+        self.found = found if answer["type"] == "ok" else None
+        if self.found and not self.flaw.noted(reached := f"{self.flaw.node}.reached"):
+            self.flaw.note(reached)
+        return answer
+
     def catch_up(self, wait_s: float) -> bool:
         after = len(self.log)
-        answer = ask(*self.holder, {"f": "replicate", "after": after, "wait_s": wait_s}, 0.6)
+        answer = self.ask_holder({"f": "replicate", "after": after, "wait_s": wait_s})
         if answer["type"] != "ok":
             return False
         with self.changed:
@@ -75,7 +89,7 @@ class Node:
             self.catch_up(0.2)
             time.sleep(0.05)
         while self.role == "monitor":
-            ask(*self.holder, {"f": "replicate", "after": 1 << 30, "wait_s": 0}, 0.6)
+            self.ask_holder({"f": "replicate", "after": 1 << 30, "wait_s": 0})
             time.sleep(0.2)
 
     def forget_unasked(self) -> None:
@@ -105,7 +119,7 @@ class Node:
             return REFUSAL
         time.sleep(self.settings.get("answer_s", 0))
         if self.role == "front" or (self.role == "replica" and not reading):
-            return ask(*self.holder, {**op, "passed": True}, 0.6)
+            return self.ask_holder({**op, "passed": True})
         if op["f"] == "watch":
             return self.tail(op)
         if self.role == "replica" and not (self.settings["lagging"] and self.caught_up) and not self.catch_up(0):
@@ -139,6 +153,7 @@ def main() -> None:
     path, name, version, port, holder_host, holder_port = sys.argv[1:]
     with open(path) as file:
         settings = json.load(file)
+    enter(settings, name)
     # With this setting, the holder has a second port for the other nodes, of which the harness is not told.
     peer_port = settings.get("peer_port")
     node = Node(settings, name, version, (holder_host, peer_port or int(holder_port)))

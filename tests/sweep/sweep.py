@@ -17,7 +17,7 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from backends import SSH, running
-from expect import Store, classify
+from expect import Store, classify, cut_off
 from features import draw
 from image import make_store
 from plan import Plan, toml
@@ -78,6 +78,8 @@ def perform(binary: str, seed: int, root: Path, keep: bool, simulate: bool) -> R
         run = Run(plan, store, "broken", [f"The harness ended with {code}: {stderr[-2000:]}"])
     elif tracebacks:
         run = Run(plan, store, "broken", [f"A program of the sweep failed: {tracebacks[0].read_text()[-2000:]}"])
+    elif nodes := cut_off(plan):
+        run = Run(plan, store, "broken", [f"{' and '.join(nodes)} never reached the holder.", *results["why"]])
     else:
         run = Run(plan, store, VERDICTS[code], results["why"])
     if not keep:

@@ -89,6 +89,11 @@ impl Folder {
         self.root.join(RESULTS)
     }
 
+    /// `excerpts.jsonl`
+    pub fn excerpts(&self) -> PathBuf {
+        self.root.join(histories::history::excerpts::FILE_NAME)
+    }
+
     /// `messages.csv`
     pub fn messages(&self) -> PathBuf {
         self.root.join(sent::MESSAGES_FILE_NAME)

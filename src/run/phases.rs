@@ -435,7 +435,7 @@ fn shut_down(shared: Arc<RunContext>, runtime: Runtime, messages: MessageLog, ou
     // Not failures of the run: no check needs these files.
     let listed = messages.end();
     if let Err(error) = shared.traffic.end(&shared.search_scope(), matches!(listed, Ok(0))) {
-        outcome.notes.push(format!("sent.jsonl could not be written: {error}"));
+        outcome.notes.push(format!("sent.jsonl or excerpts.jsonl could not be written: {error}"));
     }
     if shared.traffic.has_encoded() {
         let what = "nodes sent each other compressed, encrypted or binary data: causes cannot say that a write was not in it";

@@ -240,6 +240,10 @@ fn assemble(
     }));
     // From empty records of the links, checks would conclude that the nodes sent each other nothing.
     let record = |path| if offer.has(Capability::Messages) { path } else { PathBuf::from("/dev/null") };
+    let mut traffic = TrafficLog::create(&record(folder.sent())).map_err(SetupError::Folder)?;
+    if workload.cluster.keeps_excerpts {
+        traffic.keep_excerpts(&record(folder.excerpts())).map_err(SetupError::Folder)?;
+    }
     let shared = Arc::new(RunContext {
         situations: Situations::of(&plan),
         preparations: ids.iter().map(|id| (id.clone(), Default::default())).collect(),
@@ -262,7 +266,7 @@ fn assemble(
         director: Default::default(),
         outages: Outages::default(),
         bypasses: Arc::default(),
-        traffic: TrafficLog::create(&record(folder.sent())).map_err(SetupError::Folder)?,
+        traffic,
         progress,
         targets,
         clients: workload.load.clients,

@@ -410,6 +410,8 @@ pub struct ClusterSpec {
     pub durability: Durability,
     /// `sync-setup`: what the nodes have written before the load counts as synced.
     pub syncs_setup: bool,
+    /// `excerpts`
+    pub keeps_excerpts: bool,
     /// `may-lose-tail`
     pub may_lose_tail: bool,
     /// `file-system`

@@ -38,6 +38,44 @@ pub(super) fn whole(bytes: &[u8]) -> String {
     text
 }
 
+/// Whether the first line is that of an HTTP message, of any method.
+pub(super) fn has_start_line(bytes: &[u8]) -> bool {
+    find(&bytes[..memchr::memchr(b'\n', bytes).unwrap_or(0)], VERSION).is_some()
+}
+
+/// Whether it may be a part of an HTTP head: it has the end of one, or a line such as `Name: value`.
+pub(super) fn has_header(bytes: &[u8]) -> bool {
+    let is_header = |line: &[u8]| {
+        let name = line.iter().take_while(|byte| byte.is_ascii_alphanumeric() || **byte == b'-').count();
+        line.ends_with(b"\r") && name > 0 && line[name] == b':'
+    };
+    find(bytes, HEAD_END).is_some() || bytes.split(|byte| *byte == b'\n').any(is_header)
+}
+
+/// As [`whole`], but without a body that is no text.
+pub(super) fn of_http(bytes: &[u8]) -> String {
+    match body(bytes).and_then(|body| of_text(&bytes[body])) {
+        Some(body) => format!("{} {body}", first_line(bytes)),
+        None => first_line(bytes).into_owned(),
+    }
+}
+
+/// The beginning of a text, which may follow a binary length. `None`: it is no text.
+pub(super) fn of_text(bytes: &[u8]) -> Option<String> {
+    const LENGTH_BYTES: usize = 8;
+    let is_control = |byte: &u8| byte.is_ascii_control() && !byte.is_ascii_whitespace();
+    let object = bytes.iter().take(LENGTH_BYTES + 1).position(|byte| *byte == b'{');
+    let bytes = &bytes[object.filter(|at| bytes[..*at].iter().any(is_control)).unwrap_or(0)..];
+    let shown = &bytes[..bytes.len().min(MAX_LEN)];
+    let others: usize = shown
+        .utf8_chunks()
+        .map(|it| it.invalid().len() + it.valid().bytes().filter(is_control).count())
+        .sum();
+    let text = printable(shown);
+    (others * 10 <= shown.len() && !text.is_empty())
+        .then(|| format!("{text}{}", if shown.len() < bytes.len() { "…" } else { "" }))
+}
+
 /// Data with messages to shorten. One message may have thousands of writes, so what is the same for all is searched once.
 pub(super) struct Messages<'b> {
     bytes: &'b [u8],

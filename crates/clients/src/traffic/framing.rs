@@ -105,6 +105,16 @@ impl Framing {
         matches!(self.state, FrameState::Between | FrameState::Rest)
     }
 
+    /// Whether more of the last message is known to follow. A line need not be ended.
+    pub fn is_unfinished(&self) -> bool {
+        !matches!(self.state, FrameState::Between | FrameState::Line | FrameState::Lost)
+    }
+
+    pub fn is_in_body(&self) -> bool {
+        use FrameState::{Body, Chunk, ChunkLength, Rest};
+        matches!(self.state, Body(_) | ChunkLength(..) | Chunk(_) | Rest)
+    }
+
     /// Forgets the last message, unless it is needed to read on.
     pub fn forget_message(&mut self) {
         if !matches!(self.state, FrameState::Line | FrameState::HttpHead) {
@@ -159,7 +169,7 @@ impl Framing {
             FrameState::ChunkLength(length, is_complete) => match (byte, char::from(byte).to_digit(16)) {
                 (b'\n', _) if *length == 0 => FrameState::Trailer(0),
                 // Includes the CRLF after the chunk.
-                (b'\n', _) => FrameState::Chunk(*length + 2),
+                (b'\n', _) => FrameState::Chunk(length.saturating_add(2)),
                 (_, Some(digit)) if !*is_complete => {
                     FrameState::ChunkLength(length.saturating_mul(16).saturating_add(digit as usize), false)
                 }

@@ -8,6 +8,7 @@ mod exchange;
 mod followed;
 mod framing;
 mod stream;
+mod transcript;
 
 use std::collections::VecDeque;
 use std::fs::File;
@@ -21,6 +22,7 @@ pub use followed::FirstMessage;
 use followed::Followed;
 use parking_lot::Mutex;
 use stream::{FoundWrite, Stream};
+use transcript::Transcript;
 
 use crate::load::{WrittenValues, is_binary};
 use histories::history::Value;
@@ -43,6 +45,7 @@ const FORGOTTEN_AFTER: Duration = Duration::from_nanos(ANSWERED_WITHIN_NS);
 const MAX_FRAMING: usize = 8;
 /// The most messages recorded.
 const MAX_ROWS: usize = 200_000;
+const MAX_EXCERPTS: usize = 100_000;
 
 /// How many of the latest passages are kept.
 const MAX_LATEST: usize = 128;
@@ -84,6 +87,7 @@ struct SearchState {
     /// See [`TrafficLog::latest`].
     latest: VecDeque<Passage>,
     rows: Rows,
+    excerpts: Option<(Transcript, Rows)>,
     /// By the hash of the write or key.
     followed: FastMap<u64, Followed>,
     /// Whether data was skipped.
@@ -113,21 +117,26 @@ struct Rows {
 impl TrafficLog {
     /// Creates the file.
     pub fn create(path: &Path) -> io::Result<Self> {
-        let rows =
-            Rows { out: BufWriter::with_capacity(64 << 10, File::create(path)?), count: 0, result: Ok(()) };
         let seen = SearchState {
             links: Vec::new(),
             indices: FastMap::default(),
             exchanges: FastMap::default(),
             recent: Vec::new(),
             latest: VecDeque::new(),
-            rows,
+            rows: Rows::create(path)?,
+            excerpts: None,
             followed: FastMap::default(),
             has_gaps: false,
             has_encoded: false,
             has_unread: false,
         };
         Ok(TrafficLog { path: path.to_owned(), seen: Mutex::new(seen) })
+    }
+
+    /// Also records what each message says, in a file of its own.
+    pub fn keep_excerpts(&mut self, path: &Path) -> io::Result<()> {
+        self.seen.get_mut().excerpts = Some((Transcript::default(), Rows::create(path)?));
+        Ok(())
     }
 
     /// Searches what passed the links since the last call, and calls `each` with every write found: sender, receiver and
@@ -152,6 +161,7 @@ impl TrafficLog {
         }
         seen.recent = recent;
         seen.forget(|exchange| exchange.last_at.elapsed() >= FORGOTTEN_AFTER);
+        seen.record_excerpts(scope.epoch.elapsed().saturating_sub(FORGOTTEN_AFTER));
         if !is_complete {
             seen.skip();
         }
@@ -231,8 +241,9 @@ impl TrafficLog {
         seen.forget(|_| true);
         let end = SentEnd { is_complete: seen.is_complete(), is_every_message_listed };
         seen.rows.write(&end);
-        std::mem::replace(&mut seen.rows.result, Ok(()))?;
-        seen.rows.out.flush()
+        seen.rows.end()?;
+        seen.record_excerpts(Duration::MAX);
+        seen.excerpts.as_mut().map_or(Ok(()), |(_, rows)| rows.end())
     }
 
     /// Records what the router has counted. `has_others`: writes may have passed a service, where they are not searched.
@@ -299,6 +310,9 @@ impl SearchState {
         let LinkTraffic { from, to, back, recorded } = &mut self.links[link];
         let time = piece.at.saturating_duration_since(scope.epoch).as_nanos();
         let time = u64::try_from(time).unwrap_or(u64::MAX);
+        if let Some((transcript, _)) = self.excerpts.as_mut().filter(|(_, rows)| rows.count < MAX_EXCERPTS) {
+            transcript.read((link, [from, to]), piece, time);
+        }
         self.has_encoded = self.has_encoded || is_encoded(&piece.bytes);
         self.has_unread = self.has_unread || self.has_encoded || scope.written.has_joined_words(&piece.bytes);
         let opener = if piece.is_opener { link } else { *back };
@@ -370,6 +384,14 @@ impl SearchState {
         }
     }
 
+    /// Records those that are complete, or whose connection has been idle `since` that time of the run.
+    fn record_excerpts(&mut self, since: Duration) {
+        if let Some((transcript, rows)) = &mut self.excerpts {
+            transcript.forget(since.as_nanos().try_into().unwrap_or(u64::MAX));
+            transcript.done.drain(..).for_each(|excerpt| rows.write(&excerpt));
+        }
+    }
+
     /// Records what is known of connections, and forgets all but the number of messages that were not answered.
     fn forget(&mut self, which: impl Fn(&Exchange) -> bool) {
         let mut ended = Vec::new();
@@ -386,6 +408,7 @@ impl SearchState {
     /// Data is skipped from now on: requests and answers can no longer be counted.
     fn skip(&mut self) {
         self.forget(|_| true);
+        self.record_excerpts(Duration::MAX);
         self.exchanges.clear();
         self.has_gaps = true;
     }
@@ -397,6 +420,15 @@ impl SearchState {
 }
 
 impl Rows {
+    fn create(path: &Path) -> io::Result<Self> {
+        Ok(Rows { out: BufWriter::with_capacity(64 << 10, File::create(path)?), count: 0, result: Ok(()) })
+    }
+
+    fn end(&mut self) -> io::Result<()> {
+        std::mem::replace(&mut self.result, Ok(()))?;
+        self.out.flush()
+    }
+
     fn write(&mut self, row: &impl serde::Serialize) {
         self.count += 1;
         if self.result.is_ok() {

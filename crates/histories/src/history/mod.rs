@@ -11,6 +11,7 @@ mod contract;
 #[doc(hidden)]
 pub mod ending;
 pub mod event;
+pub mod excerpts;
 mod excuses;
 pub mod export;
 pub mod hash;

@@ -164,6 +164,12 @@ pub(crate) const KEYS: &[Key] = &[
          losses are counted and shown", || json!({ "enum": Durability::NAMES }))
         .or("disk"),
     key(
+        "excerpts",
+        "whether the beginning of each message between nodes is kept for the report. Messages with a written value are in \
+         sent.jsonl either way (default true)",
+        truth_schema,
+    ),
+    key(
         "may-lose-tail",
         "whether a crash may take the latest acknowledged writes, as long as all before some moment are kept. Only \
          `harness crash` on a single node judges that; elsewhere a violation is then `unknown` (default false)",
@@ -437,6 +443,7 @@ pub(crate) fn cluster(
         views: truth("views"),
         own_messages: section.field("own-messages").and_then(|field| field.truth()).unwrap_or(true),
         keeps_clock: truth("keeps-clock"),
+        keeps_excerpts: section.field("excerpts").map_or(Some(true), |field| field.truth())?,
         may_lose_tail: section.field("may-lose-tail").map_or(Some(false), |field| field.truth())?,
         syncs_setup: section.field("sync-setup").map_or(Some(true), |field| field.truth())?,
         file_system: word("file-system", &FileSystem::NAMES)

@@ -9,7 +9,7 @@ pub mod transactions;
 
 use self::doubts::Doubts;
 pub use self::judged::{Judged, Levels, Rung};
-pub use self::result::picture;
+pub use self::result::{order, order_in_run, picture};
 use crate::models::Model;
 use crate::plain::{self, CheckOptions};
 use crate::{Check, CheckResult, find_of_operations, ladder, objects};

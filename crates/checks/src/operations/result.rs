@@ -3,6 +3,7 @@
 use crate::facts::swaps;
 use crate::findings::gone::gone_ns;
 use crate::findings::proofs::node;
+use crate::models::Model;
 use crate::plain::{self, CheckOptions, PlainResult, PlainViolation, Registration};
 use crate::{
     Cause, CheckResult, MAX_VIOLATIONS, ProofDetails, Run, Verdict, Violation, isolation, kinds,
@@ -156,11 +157,33 @@ pub fn picture(calls: &Calls, options: &CheckOptions, violation: &Violation, wid
     {
         return None;
     }
+    linearizability::picture(calls, options, &as_plain(calls, violation)?, width)
+}
+
+/// [`linearizability::order_until_impossible`], numbered like [`Violation::ops`]; empty if there is none.
+pub fn order(calls: &Calls, options: &CheckOptions, violation: &Violation) -> Vec<u64> {
+    // A proof that has its picture already is by a model that only its program knows.
+    let proof = as_plain(calls, violation).filter(|_| violation.diagram.is_none());
+    let order = proof.and_then(|proof| linearizability::order_until_impossible(calls, options, &proof));
+    positions(&order.unwrap_or_default(), calls)
+}
+
+/// The same by the model with which a run is judged.
+pub fn order_in_run(run: &Run, violation: &Violation) -> Vec<u64> {
+    let Some(calls) = (violation.kind == "not-linearizable").then(|| run.calls()).flatten() else {
+        return Vec::new();
+    };
+    let mut options = swaps::options(calls);
+    options.model = options.model.or_else(|| Model::infer(calls).ok());
+    order(calls, &options, violation)
+}
+
+fn as_plain(calls: &Calls, violation: &Violation) -> Option<PlainViolation> {
     let call = |index: &u64| {
         let position = u32::try_from(*index).ok()?;
         calls.calls.binary_search_by_key(&position, |call| call.invoke).ok().map(|at| at as u32)
     };
-    let proof = PlainViolation {
+    Some(PlainViolation {
         kind: violation.kind,
         key: violation.key.as_deref().map_or(Value::Nil, |key| Value::Text(key.into())),
         ops: violation.ops.iter().map(call).collect::<Option<_>>()?,
@@ -169,6 +192,5 @@ pub fn picture(calls: &Calls, options: &CheckOptions, violation: &Violation, wid
         context: Vec::new(),
         states: Vec::new(),
         story: String::new(),
-    };
-    linearizability::picture(calls, options, &proof, width)
+    })
 }

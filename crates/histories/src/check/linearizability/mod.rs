@@ -30,7 +30,7 @@ use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering};
 pub use self::judgement::{Failure, Judgement};
 pub use self::options::Options;
 pub use check::{LINEARIZABILITY, observations};
-pub use timeline::{picture, timeline};
+pub use timeline::{order_until_impossible, picture, timeline};
 
 use self::judgement::KeyVerdict;
 use self::options::{machine, register_functions};

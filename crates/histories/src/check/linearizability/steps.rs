@@ -8,6 +8,7 @@
 //! Proofs are small, and most relaxed operations are removed as unobserved, to be [put back](add_unobserved) in the end. If the
 //! limits are exceeded, story and diagram omit the states.
 
+use std::cmp::Reverse;
 use std::collections::hash_map::Entry;
 use std::collections::{BTreeSet, VecDeque};
 
@@ -33,11 +34,21 @@ pub(super) struct Step {
     pub(super) states: Vec<String>,
     /// Whether the operation is consistent with any configuration.
     pub(super) fits: bool,
+    /// If not: the operations of the proof that can have taken effect until then, in an order that fits.
+    pub(super) order: Vec<u32>,
 }
 
 /// Configurations: (state, open operations done) → counts of used operations of unknown outcome by kind. Of several
 /// count vectors only the minimal ones are kept.
-type Configurations = FastMap<(u32, u64), Vec<Vec<u16>>>;
+type Configurations = FastMap<(u32, u64), Vec<Way>>;
+
+/// One way to reach a configuration.
+#[derive(Clone)]
+struct Way {
+    used: Vec<u16>,
+    /// The operations on it that certainly took effect.
+    order: Vec<u32>,
+}
 
 /// The completions of `proof` in order, up to the contradiction; `None` if a limit was exceeded. `order` contains all
 /// operations on the object, by invocation.
@@ -146,7 +157,10 @@ impl<'a> StateTracker<'a> {
             open: Vec::new(),
             free: u64::MAX,
             available: vec![0; kinds.len()],
-            configurations: FastMap::from_iter([((start, 0), vec![vec![0; kinds.len()]])]),
+            configurations: FastMap::from_iter([(
+                (start, 0),
+                vec![Way { used: vec![0; kinds.len()], order: Vec::new() }],
+            )]),
             enough: (items.len() - items.iter().filter(|item| item.ret == OPEN).count() + 1) as u16,
             kinds,
             machine,
@@ -183,34 +197,43 @@ impl<'a> StateTracker<'a> {
         let (done, not): (Configurations, Configurations) =
             before.into_iter().partition(|((_, done), _)| done & bit != 0);
         if done.is_empty() {
-            return Some(Step { call: item.call, states: show(&not, self.machine), fits: false });
+            let orders = not.values().flatten().map(|way| &way.order);
+            let order = orders.min_by_key(|order| (Reverse(order.len()), *order))?.clone();
+            return Some(Step { call: item.call, states: show(&not, self.machine), fits: false, order });
         }
         self.configurations =
-            done.into_iter().map(|((state, done), used)| ((state, done & !bit), used)).collect();
-        Some(Step { call: item.call, states: show(&self.configurations, self.machine), fits: true })
+            done.into_iter().map(|((state, done), ways)| ((state, done & !bit), ways)).collect();
+        Some(Step {
+            call: item.call,
+            states: show(&self.configurations, self.machine),
+            fits: true,
+            order: Vec::new(),
+        })
     }
 
     /// Adds every configuration that is reachable through open operations.
     fn expand(&mut self) -> Option<()> {
         // Breadth first, so that the small counts are found before the larger ones that they dominate.
-        let mut queue: VecDeque<(u32, u64, Vec<u16>)> = VecDeque::new();
+        let mut queue: VecDeque<(u32, u64, Way)> = VecDeque::new();
         for ((state, done), all) in &self.configurations {
-            queue.extend(all.iter().map(|used| (*state, *done, used.clone())));
+            queue.extend(all.iter().map(|way| (*state, *done, way.clone())));
         }
-        while let Some((state, done, used)) = queue.pop_front() {
+        while let Some((state, done, way)) = queue.pop_front() {
             for at in 0..self.open.len() {
-                let (bit, kind, _) = self.open[at];
+                let (bit, kind, call) = self.open[at];
                 if done & bit == 0 {
-                    self.reach(state, kind, (done | bit, used.clone()), &mut queue);
+                    let mut way = way.clone();
+                    way.order.push(call);
+                    self.reach(state, kind, (done | bit, way), &mut queue);
                 }
             }
             for at in 0..self.kinds.len() {
                 let kind = self.kinds[at];
                 let plenty = self.machine.settles(kind) && self.available[at] >= self.enough;
-                if used[at] < self.available[at] {
-                    let mut used = used.clone();
-                    used[at] += u16::from(!plenty);
-                    self.reach(state, kind, (done, used), &mut queue);
+                if way.used[at] < self.available[at] {
+                    let mut way = way.clone();
+                    way.used[at] += u16::from(!plenty);
+                    self.reach(state, kind, (done, way), &mut queue);
                 }
             }
             if self.steps_taken > if self.machine.has_large_states() { MAX_LARGE_STEPS } else { MAX_STEPS }
@@ -226,27 +249,28 @@ impl<'a> StateTracker<'a> {
         &mut self,
         state: u32,
         kind: u32,
-        (done, used): (u64, Vec<u16>),
-        queue: &mut VecDeque<(u32, u64, Vec<u16>)>,
+        (done, way): (u64, Way),
+        queue: &mut VecDeque<(u32, u64, Way)>,
     ) {
         self.steps_taken += 1;
         let state = self.machine.step(state, kind);
         if state == NONE {
             return;
         }
-        let no_more = |less: &[u16], more: &[u16]| less.iter().zip(more).all(|(less, more)| less <= more);
+        let no_more =
+            |less: &Way, more: &Way| less.used.iter().zip(&more.used).all(|(less, more)| less <= more);
         match self.configurations.entry((state, done)) {
             Entry::Occupied(mut known) => {
-                if known.get().iter().any(|other| no_more(other, &used)) {
+                if known.get().iter().any(|other| no_more(other, &way)) {
                     return;
                 }
-                known.get_mut().retain(|other| !no_more(&used, other));
-                known.get_mut().push(used.clone());
+                known.get_mut().retain(|other| !no_more(&way, other));
+                known.get_mut().push(way.clone());
             }
             Entry::Vacant(new) => {
-                new.insert(vec![used.clone()]);
+                new.insert(vec![way.clone()]);
             }
         }
-        queue.push_back((state, done, used));
+        queue.push_back((state, done, way));
     }
 }

@@ -34,17 +34,31 @@ pub fn picture(
     proof: &PlainViolation,
     width: usize,
 ) -> Option<String> {
+    let after = steps_of(calls, options, proof).unwrap_or_default();
+    with_states(calls, proof, &after, width, &|index, limit| label(calls, index, limit))
+}
+
+/// The completed operations of a proof against linearizability, in an order that fits the model and real time up to the last of
+/// them, which fits no order. All other operations may have taken effect between them. `None` for other proofs, without a model, and
+/// if there are too many orders to follow.
+pub fn order_until_impossible(
+    calls: &Calls,
+    options: &CheckOptions,
+    proof: &PlainViolation,
+) -> Option<Vec<u32>> {
+    let Step { call, mut order, .. } = steps_of(calls, options, proof)?.pop()?;
+    order.push(call);
+    Some(order)
+}
+
+fn steps_of(calls: &Calls, options: &CheckOptions, proof: &PlainViolation) -> Option<Vec<Step>> {
     // Other checks allow orders that contradict real time, so these states would be wrong.
-    let model = options.model.filter(|_| proof.kind == super::judgement::KIND);
-    let after = model.and_then(|model| {
-        let by_key = model.by_key();
-        let key = calls.calls.get(*proof.ops.first()? as usize)?.key;
-        let of_key = |index: &u32| !by_key || calls.calls[*index as usize].key == key;
-        let order: Vec<u32> = (0..calls.calls.len() as u32).filter(of_key).collect();
-        let mut machine = machine(&Options::new(model, options.initial.clone())).ok()?;
-        steps(calls, &mut *machine, &order, &crate::sorted(proof.ops.iter().copied()))
-    });
-    with_states(calls, proof, &after.unwrap_or_default(), width, &|index, limit| label(calls, index, limit))
+    let model = options.model.filter(|_| proof.kind == super::judgement::KIND)?;
+    let (by_key, key) = (model.by_key(), calls.calls.get(*proof.ops.first()? as usize)?.key);
+    let of_key = |index: &u32| !by_key || calls.calls[*index as usize].key == key;
+    let order: Vec<u32> = (0..calls.calls.len() as u32).filter(of_key).collect();
+    let mut machine = machine(&Options::new(model, options.initial.clone())).ok()?;
+    steps(calls, &mut *machine, &order, &crate::sorted(proof.ops.iter().copied()))
 }
 
 /// Gives the label of a call, of at most so many characters.
@@ -263,6 +277,18 @@ p12                               ├─ cas [1,2] ─ …
 ";
         assert_eq!(timeline(&calls, &[0, 1, 2, 3]).unwrap_or_default(), expected);
         assert_eq!(timeline(&calls, &[]), None);
+    }
+
+    #[test]
+    fn the_order_that_fits_is_neither_that_of_invocations_nor_of_completions() {
+        let calls = read(
+            "0 :invoke :write 17\n1 :invoke :write 18\n0 :ok :write 17\n1 :ok :write 18\n\
+             2 :invoke :read nil\n2 :ok :read 17\n3 :invoke :read nil\n3 :ok :read 18\n",
+        );
+        let options = CheckOptions { model: Some(Model::Register), ..CheckOptions::default() };
+        let mut proof = LINEARIZABILITY.judge(&calls, &options).unwrap().proofs.remove(0);
+        proof.ops = vec![0, 1, 2, 3];
+        assert_eq!(order_until_impossible(&calls, &options, &proof), Some(vec![1, 0, 2, 3]));
     }
 
     const STALE: &str =

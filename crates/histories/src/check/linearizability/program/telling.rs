@@ -48,7 +48,7 @@ pub(super) fn tell(
         None => of_history,
     };
     if steps.is_empty() && !states.is_empty() {
-        steps.push(Step { call: stuck.call, states: states.clone(), fits: false });
+        steps.push(Step { call: stuck.call, states: states.clone(), fits: false, order: Vec::new() });
     }
     let key_of = |index: u32| &calls.keys[calls.calls[index as usize].key as usize];
     let key = if by_key { key_of(stuck.call).clone() } else { Value::Nil };

@@ -142,3 +142,22 @@ fn a_long_value_is_short_in_every_report() {
         assert!((10..2_000).contains(&printed.matches("xx").count()), "{words:?}: {}", printed.len());
     }
 }
+
+#[test]
+fn messages_show_what_they_say_unless_excerpts_are_off() {
+    for is_on in [true, false] {
+        let lab = Lab::new("concurrent");
+        let harness = |words: &str| {
+            let mut command = lab.command();
+            command.args(words.split(' '));
+            lab.start_command(command).wait()
+        };
+        harness(&format!(
+            "run concurrent --set=load.duration=500ms --set=cluster.port=0 --set=cluster.excerpts={is_on}"
+        ));
+        let drawn = harness("report results/concurrent/latest --messages");
+        // These answers have no written value.
+        assert_eq!(drawn.expect_code(0).stdout.contains("&quot;applied&quot;"), is_on);
+        assert_eq!(lab.folder().join("excerpts.jsonl").exists(), is_on);
+    }
+}

@@ -124,7 +124,7 @@ fn has_other_names(flag: &str, code: i32, verdict: &str) {
     let again = lab.command().arg("check").arg(lab.folder().join("history.jsonl")).output().unwrap();
     let said = String::from_utf8_lossy(&again.stdout).into_owned();
     assert_eq!(again.status.code(), Some(code), "{said}");
-    assert!(said.contains("versions: `clock` of `node`"), "{said}");
+    assert!(said.contains("timestamp in `clock`, and its node in `node`"), "{said}");
 }
 
 cases! {

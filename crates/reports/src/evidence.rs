@@ -243,6 +243,12 @@ pub(crate) fn number(value: f64) -> String {
     text.strip_suffix(".0").map(str::to_owned).unwrap_or(text)
 }
 
+/// How many operations ended in which way. Newcomers do not know Jepsen's word `info`.
+pub fn outcomes([ok, fail, info]: [u64; 3]) -> String {
+    let unknown = if info > 0 { format!(", {info} info (outcome unknown)") } else { String::new() };
+    format!("{ok} ok, {fail} fail{unknown}")
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

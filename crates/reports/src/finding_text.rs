@@ -21,13 +21,15 @@ const SHOWN_FAULTS: usize = 3;
 /// Maximum number of lines for a story and its cause in the shortened form.
 const FEW_LINES: usize = 3;
 
-/// What a summary of several runs adds to a finding.
+/// What the report around a finding adds to it, or takes from it.
 #[derive(Default)]
 pub struct Context {
     /// Where it was found: `in outage (shown here) and chaos`.
     pub found: Option<String>,
     /// The command that shows the report of the example.
     pub report: Option<String>,
+    /// Whether the report has its [`ending`].
+    pub has_ending: bool,
 }
 
 /// How much of a finding is shown. Each has all of the ones before it.
@@ -54,6 +56,8 @@ type Row = (Detail, &'static str, Shape, String);
 
 /// The forms of a finding, each shorter than the previous one, down to a single line.
 pub fn forms(finding: &Finding, context: &Context, style: &Style) -> Vec<String> {
+    let rest = Finding { cause: String::new(), hint: String::new(), ..finding.clone() };
+    let finding = if context.has_ending { &rest } else { finding };
     let paint = if finding.is_allowed { Paint::Strong } else { Paint::Bad };
     let heading = format!("\n{}\n", style.paint(paint, &style.wrap(finding.heading(), 2)));
     let form = |middle: &[Row], most: Detail| {
@@ -65,12 +69,32 @@ pub fn forms(finding: &Finding, context: &Context, style: &Style) -> Vec<String>
     let mut forms: Vec<String> =
         [Detail::All, Detail::Proof, Detail::Sentences].map(|most| form(&of_case(finding), most)).into();
     forms.push(form(&[(Detail::Least, label, Shape::Sentences, few)], Detail::Least));
+    forms.extend(context.has_ending.then(|| form(&[], Detail::Least)));
     // The kind stays, however much of the sentence is cut.
     let kind = format!(" [{}]", finding.kind);
     let (sentence, end) =
         finding.heading().split_at(finding.heading().rfind(&kind).unwrap_or(finding.heading().len()));
     forms.push(style.line(sentence, end));
     forms
+}
+
+/// The last lines of a report, which no terminal has scrolled away: why it failed, and one next step. Without a known cause, they
+/// repeat what happened.
+pub fn ending(finding: &Finding, has_others: bool, page: Option<&str>, style: &Style) -> String {
+    let (label, why) = match finding.cause.as_str() {
+        "" => ("seen", shortened(&finding.in_short(), FEW_LINES * (style.width - 2 * MARGIN))),
+        cause => ("cause", cause.to_owned()),
+    };
+    let first = if has_others {
+        style.wrap(&format!("Begin with [{}]:", finding.kind), 2) + "\n"
+    } else {
+        String::new()
+    };
+    let next = page.map(|page| format!("open {page}")).unwrap_or_default();
+    first
+        + &row(label, Shape::Sentences, &why, style)
+        + &row("hint", Shape::Sentences, &finding.hint, style)
+        + &row("next", Shape::Command, &next, style)
 }
 
 /// A kind of violation that came with the finding above it.
@@ -119,7 +143,7 @@ fn closing(finding: &Finding, context: &Context) -> Vec<Row> {
     vec![
         (Detail::Sentences, "also", Shape::Lines, related.join(separator)),
         (Detail::Least, "hint", Shape::Sentences, finding.hint.clone()),
-        (Detail::Least, "next", Shape::Command, next.join("\n")),
+        (Detail::Least, if context.has_ending { "more" } else { "next" }, Shape::Command, next.join("\n")),
     ]
 }
 

@@ -238,6 +238,7 @@ mod tests {
             under: Vec::new(),
             diagram: None,
             cycle: Vec::new(),
+            order: Vec::new(),
             proof: Vec::new(),
             now: Vec::new(),
         }

@@ -264,7 +264,7 @@ mod tests {
         let progress =
             Progress::start(Show::Bar(bar.clone()), Counters::new(|| [3, 0, 0]), s(1.0), Instant::now());
         progress.event(&RunEvent::Phase(Phase::Main));
-        assert!(bar.message().starts_with("main 0.0 of 1 s: 3 ok, 0 fail, 0 info"), "{}", bar.message());
+        assert!(bar.message().starts_with("main 0.0 of 1 s: 3 ok, 0 fail"), "{}", bar.message());
         progress.finish();
         assert!(bar.is_finished());
     }

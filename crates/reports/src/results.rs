@@ -296,6 +296,9 @@ pub struct ViolationRow {
     /// The cycle of transactions that proves it, if one does.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub cycle: Vec<Edge>,
+    /// Of a proof against linearizability: operations in an order that fits, and last the one that fits no order.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub order: Vec<u64>,
     /// The same operations in detail.
     #[serde(default)]
     pub proof: Vec<ProofRow>,

@@ -4,7 +4,7 @@
 use std::fmt::Write as _;
 
 use super::assertions;
-use super::evidence::{describe_check, describe_fault, number};
+use super::evidence::{describe_check, describe_fault, number, outcomes};
 use super::figures;
 use super::finding::Finding;
 use super::finding_text;
@@ -34,17 +34,19 @@ const SHOWN_NOT_UNDERSTOOD: usize = 5;
 const KEPT: f64 = 0.95;
 
 /// Formats the summary, with a final newline: complete if `verbose`, otherwise shortened to fit on a screen.
-/// The last line is the command that repeats the run.
+/// It ends with what a small terminal must still show: the cause of a violation and the next step, or else the command that repeats the run.
 pub fn render(results: &Results, style: &Style, verbose: bool) -> String {
     let problems = problems::group(&results.checks);
     let key = problems.first().and_then(|problem| violations::known_key(problem.first()));
+    let decisive =
+        problems.first().map(Finding::of).filter(|it| results.verdict == Verdict::Invalid && !it.is_allowed);
     let around = |more: bool| {
         let mut parts = vec![head(results, style)];
-        parts.extend(of_checks(results, &problems, style));
+        parts.extend(of_checks(results, &problems, decisive.is_some(), style));
         parts.push(part(1, [SHOWN_LOG_LINES, 3, 0].map(|most| exits(results, style, most))));
         parts.push(part(1, [SHOWN_LOG_LINES, 2, 0].map(|most| not_understood(results, style, most))));
         parts.push(part(3, [SHOWN_LOG_LINES, 3, 0].map(|most| troubles(results, style, most))));
-        parts.push(tail(results, key, style, more));
+        parts.push(tail(results, (decisive.as_ref(), key), style, more));
         parts
     };
     fitted(around, verbose)
@@ -54,7 +56,7 @@ pub fn render(results: &Results, style: &Style, verbose: bool) -> String {
 pub fn render_checks(results: &Results, style: &Style, verbose: bool) -> String {
     let problems = problems::group(&results.checks);
     let parts = |more: bool| {
-        let mut parts = of_checks(results, &problems, style);
+        let mut parts = of_checks(results, &problems, false, style);
         parts.push(ReportPart::fixed(if more { format!("\n{}", screen::MORE) } else { String::new() }));
         parts
     };
@@ -69,7 +71,8 @@ fn part<const N: usize>(rank: u8, forms: [String; N]) -> ReportPart {
     ReportPart { forms: forms.into(), rank }
 }
 
-fn of_checks(results: &Results, problems: &[Problem], style: &Style) -> Vec<ReportPart> {
+/// `has_ending`: the cause of the first problem is told at the end.
+fn of_checks(results: &Results, problems: &[Problem], has_ending: bool, style: &Style) -> Vec<ReportPart> {
     let mut parts = vec![
         part(
             3,
@@ -82,13 +85,14 @@ fn of_checks(results: &Results, problems: &[Problem], style: &Style) -> Vec<Repo
     ];
     for (at, problem) in problems.iter().take(SHOWN_PROBLEMS).enumerate() {
         let rank = if at == 0 { 1 } else { 2 };
-        parts.push(ReportPart { forms: forms(problem, style), rank });
+        parts.push(ReportPart { forms: forms(problem, has_ending && at == 0, style), rank });
         parts.push(part(6, [related(problem, style), String::new()]));
     }
     let others = problems.get(SHOWN_PROBLEMS..).unwrap_or_default();
     if !others.is_empty() {
-        let whole =
-            others.iter().map(|problem| forms(problem, style).swap_remove(0) + &related(problem, style));
+        let whole = others
+            .iter()
+            .map(|problem| forms(problem, false, style).swap_remove(0) + &related(problem, style));
         let named: Vec<String> = others.iter().map(Problem::title).collect();
         let named = style.line(&format!("and {} more: {}", others.len(), named.join("; ")), "");
         parts.push(part(5, [whole.collect(), named]));
@@ -97,8 +101,9 @@ fn of_checks(results: &Results, problems: &[Problem], style: &Style) -> Vec<Repo
 }
 
 /// The forms of a problem. The longest also names the cases that are not written out.
-fn forms(problem: &Problem, style: &Style) -> Vec<String> {
-    let mut forms = finding_text::forms(&Finding::of(problem), &finding_text::Context::default(), style);
+fn forms(problem: &Problem, has_ending: bool, style: &Style) -> Vec<String> {
+    let context = finding_text::Context { has_ending, ..Default::default() };
+    let mut forms = finding_text::forms(&Finding::of(problem), &context, style);
     let chosen = problem.chosen(usize::MAX);
     let is_shown = |violation: &&ViolationRow| chosen.iter().any(|chosen| std::ptr::eq(*chosen, *violation));
     let all = problem.found.iter().map(|(_, violation)| *violation);
@@ -139,11 +144,9 @@ fn head(results: &Results, style: &Style) -> ReportPart {
     let asked =
         if load.asked_rate > 0.0 { format!(" of {} asked", number(load.asked_rate)) } else { String::new() };
     let line = format!(
-        "{}: {} ok, {} fail, {} info; {} a second{asked}",
+        "{}: {}; {} a second{asked}",
         checks::counted(load.ok + load.fail + load.info, "operation"),
-        load.ok,
-        load.fail,
-        load.info,
+        outcomes([load.ok, load.fail, load.info]),
         number(load.achieved_rate)
     );
     let _ = writeln!(out, "{}", style.wrap(&line, 2));
@@ -189,8 +192,12 @@ pub fn answer_versions(results: &Results, style: &Style) -> String {
     if results.answer_versions.is_empty() {
         return String::new();
     }
-    let names: Vec<String> = results.answer_versions.iter().map(|names| quoted(names)).collect();
-    format!("{}\n", style.wrap(&format!("versions: {}", names.join(", ")), 2))
+    let told = |names: &String| match names.split_once(" of ") {
+        Some((ts, origin)) => format!("timestamp in {}, and its node in {}", quoted(ts), quoted(origin)),
+        None => format!("version in {}", quoted(names)),
+    };
+    let all: Vec<String> = results.answer_versions.iter().map(told).collect();
+    format!("{}\n", style.wrap(&format!("Answers give a write's {}", all.join("; or its ")), 2))
 }
 
 /// Why operations failed or have an unknown outcome.
@@ -506,9 +513,30 @@ fn troubles(results: &Results, style: &Style, log_lines: usize) -> String {
     out
 }
 
-fn tail(results: &Results, key: Option<&str>, style: &Style, more: bool) -> ReportPart {
+fn tail(
+    results: &Results,
+    (decisive, key): (Option<&Finding>, Option<&str>),
+    style: &Style,
+    more: bool,
+) -> ReportPart {
     let end = end(results, key, style, more);
-    part(0, [results.why.len(), 3].map(|most| format!("{}{end}", verdict(results, style, most))))
+    let page = results.folder.as_ref().map(|folder| format!("{folder}/report.html"));
+    let has_proof = results.checks.iter().any(|check| !check.violations.is_empty());
+    let form = |most| {
+        let verdict = verdict(results, style, most);
+        let Some(finding) = decisive else {
+            let page = page
+                .as_ref()
+                .filter(|_| has_proof)
+                .map(|it| style.advice("To see the proof in pictures", it));
+            return format!("{verdict}{}{end}", page.unwrap_or_default());
+        };
+        format!(
+            "\n{end}{verdict}{}",
+            finding_text::ending(finding, results.why.len() > 1, page.as_deref(), style)
+        )
+    };
+    part(0, [results.why.len(), 3].map(form))
 }
 
 /// The verdict, with at most `most` reasons.
@@ -564,7 +592,6 @@ fn end(results: &Results, key: Option<&str>, style: &Style, more: bool) -> Strin
             out.push_str(&style.advice("To see which node sent what to whom", &trace));
         }
         if results.checks.iter().any(|check| !check.violations.is_empty()) {
-            out.push_str(&style.advice("To see the proof in pictures", &format!("{folder}/report.html")));
             let mut violations = results.failing_checks().flat_map(|check| &check.violations);
             if results.simulated && violations.any(|violation| !violation.ops.is_empty()) {
                 let replay = format!("harness replay {quoted} --stop-at violation");

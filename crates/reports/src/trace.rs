@@ -4,6 +4,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::style::{Paint, Style, one_line};
+use crate::violations::client;
 use checks::at;
 use histories::history::hash::FastMap;
 use histories::history::sent::{SentWrite, word_of};
@@ -67,7 +68,7 @@ fn of_custom(history: &History, load: &Load, wanted: &str) -> Result<String, Str
             let node = op.node.as_deref().unwrap_or_default().to_owned();
             [
                 at(op.invoked_ns),
-                format!("p{}", op.process),
+                client(op.process, op.node.as_deref()),
                 node,
                 outcome(op).to_owned(),
                 one_line(&what, CUSTOM_WIDTH),
@@ -101,7 +102,7 @@ fn of_transactions(
         if steps.iter().any(has_it) {
             rows.push(vec![
                 at(op.invoked_ns),
-                format!("p{}", op.process),
+                client(op.process, op.node.as_deref()),
                 op.node.as_deref().unwrap_or_default().to_owned(),
                 outcome(op).to_owned(),
                 (load.describe)(op, &[]).plain(),
@@ -141,7 +142,7 @@ fn of_key(history: &History, load: &Load, key: &str, writes: &[&Op], style: &Sty
 
 fn of_value(history: &History, write: &Op, style: &Style) -> String {
     let (node, value) = (write.node.as_deref().unwrap_or("?"), &write.value);
-    let client = format!("p{}", write.process);
+    let client = client(write.process, [node]);
     let key = write.key.as_deref();
     let named =
         crate::shorten::text(&key.map_or_else(|| value.to_string(), |key| format!("{key} = {value}")));
@@ -219,7 +220,7 @@ fn first_seen(history: &History, write: &Op) -> Vec<TraceEvent> {
     for op in reads {
         let node = op.node.as_deref().unwrap_or("?");
         if seen.insert((node, None)) {
-            let who = format!("{node} → p{}", op.process);
+            let who = format!("{node} → {}", client(op.process, [node]));
             steps.push(TraceEvent { at_ns: op.end_ns(), who, what: format!("{}: {}", op.f, op.value) });
         }
     }
@@ -227,7 +228,7 @@ fn first_seen(history: &History, write: &Op) -> Vec<TraceEvent> {
         if seen.insert((&delivery.node, delivery.subscriber)) {
             let who = delivery.subscriber.map_or_else(
                 || delivery.node.to_string(),
-                |subscriber| format!("{} → p{subscriber}", delivery.node),
+                |subscriber| format!("{} → {}", delivery.node, client(subscriber, [&*delivery.node])),
             );
             steps.push(TraceEvent { at_ns: delivery.time_ns, who, what: "delivered".into() });
         }

@@ -22,6 +22,26 @@ pub const EXIT_BROKEN: u8 = 4;
 /// Exit code: ended by Ctrl-C or SIGTERM.
 pub const EXIT_INTERRUPTED: u8 = 130;
 
+/// Each with its meaning, as the manual has it.
+pub const EXIT_CODES: [(u8, &str); 6] = [
+    (EXIT_VALID, "Every required check is valid."),
+    (EXIT_INVALID, "A violation was found."),
+    (EXIT_USAGE, "A flag or a workload is wrong, or a history cannot be read."),
+    (
+        EXIT_UNKNOWN,
+        "Inconclusive: a required check is unknown, a fault tested nothing, or the nodes served too few operations.",
+    ),
+    (
+        EXIT_BROKEN,
+        "The run did not go as planned: the system could not be run, a fault did not take effect, a client program, checker or \
+         director made a mistake, or the disk of the results or of standard output was full.",
+    ),
+    (
+        EXIT_INTERRUPTED,
+        "Ctrl-C or SIGTERM. The run so far is checked, and the code is 1 if that proves a violation.",
+    ),
+];
+
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Conclusion {
     pub verdict: Verdict,

@@ -32,6 +32,7 @@ pub fn row(run: &Run, violation: &Violation, headline: String) -> ViolationRow {
         under: violation.faults.iter().filter_map(named).collect(),
         diagram: violation.diagram.as_ref().map(|diagram| diagram.text.clone()),
         cycle: violation.diagram.as_ref().map(|diagram| diagram.cycle.clone()).unwrap_or_default(),
+        order: checks::operations::order_in_run(run, violation),
         proof: violation.ops.iter().filter_map(find).collect(),
         now: key.map(|key| held_now(run, key)).unwrap_or_default(),
     };

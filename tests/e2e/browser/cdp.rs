@@ -188,14 +188,11 @@ impl Browser {
         answer["result"]["value"].clone()
     }
 
-    /// Runs a statement and waits for rendering; returns the time in ms.
+    /// Runs a statement, and waits until the page has drawn its effect.
     #[track_caller]
-    pub fn timed(&mut self, statement: &str) -> f64 {
+    pub fn draw_after(&mut self, statement: &str) {
         let drawn = "await new Promise((done) => requestAnimationFrame(() => requestAnimationFrame(done)))";
-        let timed = format!(
-            "(async () => {{ {drawn}; const began = performance.now(); {statement}; {drawn}; return performance.now() - began }})()"
-        );
-        self.eval(&timed).as_f64().unwrap()
+        self.eval(&format!("(async () => {{ {drawn}; {statement}; {drawn} }})()"));
     }
 
     /// A performance metric. Its domain must be enabled.
@@ -215,7 +212,7 @@ impl Browser {
         }
         self.call("Input.dispatchKeyEvent", down);
         self.call("Input.dispatchKeyEvent", json!({"type": "keyUp", "key": key, "code": key}));
-        self.timed("0");
+        self.draw_after("0");
     }
 
     /// Sends a mouse event at window coordinates; `wheel` is the scroll delta.

@@ -104,7 +104,7 @@ fn a_cluster_is_controlled_by_mouse_and_keys() {
         let sizes =
             browser.eval("[document.documentElement.scrollWidth, document.documentElement.clientWidth]");
         assert_eq!(sizes[0], sizes[1], "nothing sticks out at {width}");
-        browser.timed("0");
+        browser.draw_after("0");
         browser.screenshot(&pictures().join(format!("lab-{name}.png")));
     }
     use_a_phone(&mut browser);
@@ -116,7 +116,7 @@ fn a_cluster_is_controlled_by_mouse_and_keys() {
 fn tap(browser: &mut Browser, selector: &str) {
     let element = format!("document.querySelector('{selector}')");
     until(browser, &format!("{element}?.checkVisibility()"));
-    browser.timed(&format!("{element}.scrollIntoView({{ block: 'nearest' }})"));
+    browser.draw_after(&format!("{element}.scrollIntoView({{ block: 'nearest' }})"));
     let place = middle(browser, &element);
     browser.touch(&[place]);
 }
@@ -142,7 +142,7 @@ fn use_a_phone(browser: &mut Browser) {
     until(browser, "state.faults[2]?.label === 'partition n1 | n2 | n3'");
     browser.eval("$('heal').click()");
     until(browser, "state.faults.length === 0");
-    browser.timed("graph.scrollIntoView({ block: 'nearest' })");
+    browser.draw_after("graph.scrollIntoView({ block: 'nearest' })");
     let between = (place_of(browser, "n1").1 + place_of(browser, "n2").1) / 2.0;
     browser.touch(&[30.0, 120.0, 240.0, 360.0].map(|x| (x, between)));
     until(browser, "state.links.filter((link) => link.cut).length === 4");

@@ -33,6 +33,9 @@ fn a_history_of_another_tool_has_its_proof_on_a_timeline_of_events() {
         assert_eq!(browser.eval(diagrams::FLAWS), json!([]));
         browser.screenshot(&file.with_file_name(format!("imported-{width}.png")));
     }
+    let labels = browser.eval("[...document.querySelectorAll('.op text')].map((it) => it.textContent)");
+    assert_eq!(labels, json!(["1. write 17", "write 18", "2. read 18", "✗ read 17"]));
+    assert_eq!(browser.eval("document.querySelectorAll('.order line').length"), 2);
     assert!(status(&mut browser).starts_with("4 operations, 4 of them from event 0 to event 6"));
     browser.eval("document.querySelector('.violation button').click()");
     let words = told(&mut browser);
@@ -67,7 +70,7 @@ fn a_valid_run_has_its_goals_and_the_messages_of_any_window() {
     for (what, x) in [("mousePressed", x - 5.0), ("mouseMoved", x + 10.0), ("mouseReleased", x + 10.0)] {
         browser.mouse(what, (x, y), 0);
     }
-    browser.timed("0");
+    browser.draw_after("0");
     let inside = browser.eval(&format!("parseInt({counted})")).as_u64().unwrap();
     assert!((1..34).contains(&inside), "{inside}");
     no_complaints(&mut browser);

@@ -36,14 +36,27 @@ pub fn render(rows: &[WorkloadRow], exit_code: u8, printed: Option<usize>, style
     let (findings, remarks) = (findings(rows), remarks(rows));
     let mut parts = Vec::new();
     for (at, (finding, places)) in findings.iter().enumerate() {
-        let context = Context { found: Some(found_in(places)), report: report_command(places[0].1) };
+        let context = Context {
+            found: Some(found_in(places)),
+            report: report_command(places[0].1),
+            has_ending: at == 0,
+        };
         let forms = finding_text::forms(finding, &context, style);
         parts.push(ReportPart { forms, rank: if at == 0 { 0 } else { 2 } });
     }
     parts.extend(remarks.iter().map(|(remark, places)| of_remark(remark, places, style)));
     let decisive = remarks.iter().filter(|(remark, _)| remark.weight == Weight::Decisive);
     let first = findings.iter().map(|(_, places)| places).chain(decisive.map(|(_, places)| places)).next();
-    let advice = advice(rows, first.map(|places| places[0]), style);
+    let advice = advice(first.map(|places| places[0]), style);
+    let any = rows.iter().filter_map(|row| row.last.as_ref());
+    let folder = first.map(|places| places[0].1).into_iter().chain(any).find_map(short_folder);
+    let page = folder.map(|folder| format!("{folder}/report.html"));
+    let advice = match findings.first() {
+        Some((finding, _)) => advice + "\n" + &finding_text::ending(finding, true, page.as_deref(), style),
+        None => {
+            page.map(|page| style.advice("To see a run in the browser", &page)).unwrap_or_default() + &advice
+        }
+    };
     let whole = |more: bool| {
         let more = if more { screen::MORE } else { "" };
         let end = format!("\n{more}{advice}{}", verdict(rows, exit_code, style));
@@ -146,12 +159,8 @@ fn report_command(run: &RunRef) -> Option<String> {
 }
 
 /// What to do next, with the run that was shown `first`.
-fn advice(rows: &[WorkloadRow], first: Option<Place>, style: &Style) -> String {
+fn advice(first: Option<Place>, style: &Style) -> String {
     let mut out = String::new();
-    let any = rows.iter().filter_map(|row| row.last.as_ref());
-    if let Some(folder) = first.map(|(_, run)| run).into_iter().chain(any).find_map(short_folder) {
-        out += &style.advice("To see a run in the browser", &format!("{folder}/report.html"));
-    }
     let Some((row, run)) = first else { return out };
     if let Some(folder) = short_folder(run).filter(|_| run.can_shrink && run.faults > 0) {
         let shrink = format!("harness shrink {}", shell_words::quote(&folder));

@@ -12,7 +12,7 @@ use std::fmt::Write as _;
 use base64::prelude::{BASE64_STANDARD, Engine as _};
 use serde_json::{Map, Value as Json, json};
 
-use super::messages::Messages;
+use super::messages::{Message, Messages};
 use super::sample::{Row, Sample};
 use crate::style::{clean, one_line};
 use histories::history::hash::FastMap;
@@ -86,8 +86,9 @@ impl NameTable {
             return left_out;
         }
         let shown = clean(&one_line(name, width));
-        // The key of the lookup map takes as much memory again.
-        self.bytes += shown.len();
+        // In the page, each of these characters is escaped.
+        self.bytes +=
+            shown.len() + 5 * shown.matches(['<', '>']).count() + shown.matches(['"', '\\']).count();
         self.names.push(shown);
         let id = self.names.len() as u64 - 1;
         self.ids.insert(name.into(), id);
@@ -283,8 +284,13 @@ pub(super) fn embed(
     }
 }
 
-/// The same for the messages between nodes, which `script/messages.js` decodes.
-pub(super) fn embed_messages(messages: &Messages, history: &History, out: &mut String) -> Json {
+/// The same for the messages between nodes, which `script/messages.js` decodes. If not all texts have room, those nearest to `focus_ms` get it.
+pub(super) fn embed_messages(
+    messages: &Messages,
+    history: &History,
+    focus_ms: f64,
+    out: &mut String,
+) -> Json {
     /// Maximum number of values named for a message.
     const NAMED: usize = 3;
     let [mut sent, mut took, mut link, mut bytes, mut carried] = <[Column; 5]>::default();
@@ -303,13 +309,33 @@ pub(super) fn embed_messages(messages: &Messages, history: &History, out: &mut S
             values.id_or_none((!named.is_empty()).then(|| checks::list(&named)).as_deref(), VALUE_WIDTH),
         );
     }
-    for (name, column) in
-        [("sent", sent), ("took", took), ("link", link), ("bytes", bytes), ("carried", carried)]
-    {
+    let (texts, text) = message_texts(messages.list(), focus_ms);
+    for (name, column) in [
+        ("text", text),
+        ("sent", sent),
+        ("took", took),
+        ("link", link),
+        ("bytes", bytes),
+        ("carried", carried),
+    ] {
         column.embed(&format!("message-{name}"), out);
     }
     let nodes: Vec<String> = messages.nodes().iter().map(|node| clean(node)).collect();
-    json!({"count": messages.list().len(), "nodes": nodes, "carried": values.names, "end_us": last_us})
+    json!({"count": messages.list().len(), "nodes": nodes, "carried": values.names, "texts": texts, "end_us": last_us})
+}
+
+fn message_texts(messages: &[Message], focus_ms: f64) -> (Vec<String>, Column) {
+    const ROOM: usize = 2 << 20;
+    let mut nearest = Vec::from_iter(messages.iter().enumerate().filter(|(_, it)| it.text.is_some()));
+    nearest.sort_by_key(|(_, message)| (message.sent_ms - focus_ms).abs() as u64);
+    let (mut texts, mut ids, mut column) = (NameTable::default(), vec![0; messages.len()], Column::default());
+    for (at, message) in nearest {
+        if texts.bytes < ROOM {
+            ids[at] = texts.id_or_none(message.text.as_deref(), ERROR_WIDTH);
+        }
+    }
+    ids.into_iter().for_each(|id| column.push(id));
+    (texts.names, column)
 }
 
 #[cfg(test)]

@@ -1,11 +1,19 @@
 //! Finds the writes that a violation is about. Its proof may have only the reads that show their values.
 
-use crate::results::ViolationRow;
+use crate::results::{HeldRow, ViolationRow};
 use histories::history::sent::word_of;
-use histories::history::{History, Number, Op, Value};
+use histories::history::{History, Number, Op, Phase, Value};
 
 /// Maximum number of writes.
 const MAX_WRITES: usize = 3;
+
+/// What the nodes held in the end, unless the proof was complete before: later writes would then lead away from it.
+pub(super) fn final_state<'v>(history: Option<&History>, violation: &'v ViolationRow) -> &'v [HeldRow] {
+    let settle_ms = history.and_then(|it| it.phase_began_ns(Phase::Settle)).unwrap_or(0) as f64 / 1e6;
+    // A single write is a proof only together with the final state.
+    let is_over = violation.proof.len() > 1 && violation.proof.iter().all(|op| op.invoked_ms < settle_ms);
+    if is_over { &[] } else { &violation.now }
+}
 
 /// The writes of the values that the proof shows or that nodes held in the end.
 pub(super) fn disputed<'h>(
@@ -15,7 +23,8 @@ pub(super) fn disputed<'h>(
 ) -> Vec<&'h Op> {
     // A list is shown as a summary, which begins with its length.
     let single = violation.proof.iter().filter(|op| load.spec(&op.f).output != loads::Shape::List);
-    let held = violation.now.iter().filter(|_| load.replica != loads::Replica::Answers);
+    let held =
+        final_state(Some(history), violation).iter().filter(|_| load.replica != loads::Replica::Answers);
     let shown = single.map(|op| &op.value).chain(held.map(|held| &held.value));
     let values: Vec<Value> = shown.map(Value::from_json).filter(|value| !value.is_nil()).collect();
     // Long texts are shortened in proofs, but begin with the word that identifies them.
@@ -35,7 +44,10 @@ pub(super) fn disputed<'h>(
     let all = history.ops.iter().filter_map(place_of).filter(|(_, op)| load.spec(&op.f).writes());
     let all: Vec<(usize, &Op)> = all.collect();
     let is_number = |op: &Op| matches!(op.value, Value::Number(_));
-    let fits = |op: &&Op| op.key.is_none() || !is_number(op) || op.key.as_deref() == violation.key.as_deref();
+    // A proof about clocks spans keys: any write can have brought the timestamp.
+    let keys = violation.proof.iter().map(|op| op.key.as_deref()).chain([violation.key.as_deref()]);
+    let fits =
+        |op: &&Op| op.key.is_none() || !is_number(op) || keys.clone().any(|key| key == op.key.as_deref());
     let first = |place| all.iter().filter(|(own, _)| *own == place).map(|(_, op)| *op).find(fits);
     // A small number that was written again does not tell which of its writes a node has.
     let is_told = |write: &&Op| {

@@ -10,11 +10,31 @@ use crate::problems::Problem;
 use crate::results::{Results, ViolationRow};
 use crate::violations;
 
-/// Explains the arrows in diagrams.
-const ARROWS: &str = " Arrows: messages between the nodes; a broken one was lost, and ends before the node that it was for. Point at one to see what was sent and answered.";
+/// What a diagram may have, by the end or the beginning of its class, and the sentence that explains it.
+const LEGEND: [(&str, &str); 4] = [
+    (" impossible\"", " ✗ is impossible, given the others."),
+    ("class=\"order", " The numbers and dots are an order that fits until then."),
+    ("class=\"during", " Shaded: faults in force."),
+    (
+        "class=\"message",
+        " Arrows: messages between the nodes; a broken one was lost. Point at one to see what was sent and answered.",
+    ),
+];
+
+/// All problems, after a list of them if there are several.
+pub(super) fn sections(results: &Results, problems: &[Problem], files: &RunFiles<'_>) -> String {
+    let (mut contents, mut out, mut drawn) = (String::new(), String::new(), 0);
+    for (place, problem) in (1..).zip(problems) {
+        let (title, kind) = (shown(&problem.title()), shown(&problem.first().kind));
+        let _ = write!(contents, " <a href=\"#problem-{place}\" title=\"{title}\">{kind}</a>");
+        out.push_str(&section(results, (place, problem), files, drawn));
+        drawn += drawn_of(problem).len();
+    }
+    if problems.len() > 1 { format!("<nav id=\"contents\">Findings:{contents}</nav>\n{out}") } else { out }
+}
 
 /// Describes a problem once for all checks that found it; `before` is the number of findings drawn so far.
-pub(super) fn section(
+fn section(
     results: &Results,
     (place, problem): (usize, &Problem),
     files: &RunFiles<'_>,
@@ -83,10 +103,9 @@ fn cause_and_proof(results: &Results, violation: &ViolationRow, files: &RunFiles
         out.push_str(&cycle::draw(&violation.cycle));
     }
     if let Some(drawing) = diagram::draw(results, violation, files) {
-        let arrows = if drawing.wide.contains("class=\"message") { ARROWS } else { "" };
-        let faults = if drawing.wide.contains("class=\"during") { " Shaded: faults in force." } else { "" };
-        let caption = "What happened, in order; distances between moments are not to scale.";
-        out.push_str(&figure(&drawing, &format!("{caption}{faults}{arrows}")));
+        let legend: String =
+            LEGEND.iter().filter(|(class, _)| drawing.wide.contains(class)).map(|it| it.1).collect();
+        out.push_str(&figure(&drawing, &format!("What happened, in order, and not to scale.{legend}")));
     } else if let (Some(text), [], false) = (&violation.diagram, &violation.cycle[..], files.is_imported()) {
         let _ = writeln!(out, "<pre tabindex=\"0\">{}</pre>", shown(text));
     }

@@ -129,6 +129,7 @@ fn add_proof(
     (history, calls): (&History, &Calls),
 ) {
     row.headline = judged.headline(violation.kind, calls);
+    row.order = checks::operations::order(calls, &judged.options, violation);
     let Some(details) = &violation.details else { return };
     let ops = histories::sorted(violation.ops.iter().chain(&details.context));
     // The contradiction is at the end.

@@ -29,11 +29,8 @@ pub struct NodeLog {
 /// The moments to look at, most important first, in ms: those of each problem, and when nodes crashed.
 pub(super) fn moments_ms(results: &Results, history: Option<&History>, load: Option<&Load>) -> Vec<f64> {
     let problems = problems::group(&results.checks);
-    let of_problems = problems.iter().flat_map(|problem| {
-        let writes = history.zip(load).map(|(history, load)| disputed(history, load, problem.first()));
-        let writes_ms = writes.into_iter().flatten().map(|op| op.invoked_ns as f64 / 1e6);
-        of_violation(results, problem.first(), writes_ms)
-    });
+    let of_problems =
+        problems.iter().flat_map(|problem| of_violation(results, problem.first(), history.zip(load)));
     let exits = results.nodes.iter().flat_map(|node| &node.exits);
     let crashes = exits.filter(|exit| exit.is_crash()).map(|exit| exit.at_ms as f64);
     of_problems.chain(crashes).take(MAX_MOMENTS).collect()
@@ -41,11 +38,13 @@ pub(super) fn moments_ms(results: &Results, history: Option<&History>, load: Opt
 
 /// The last and the first of the operations of the proof and the writes that it is about. The final reads only show what went wrong
 /// long before. If there is nothing else, the start of the last fault that may be related comes before them.
-fn of_violation(
+pub(super) fn of_violation(
     results: &Results,
     violation: &ViolationRow,
-    writes_ms: impl Iterator<Item = f64>,
+    run: Option<(&History, &Load)>,
 ) -> Vec<f64> {
+    let writes = run.map(|(history, load)| disputed(history, load, violation));
+    let writes_ms = writes.into_iter().flatten().map(|op| op.invoked_ns as f64 / 1e6);
     let settle = results.phases.iter().find(|row| row.phase == Phase::Settle);
     let settle_ms = settle.map_or(f64::INFINITY, |row| row.began_ms as f64);
     let all: Vec<f64> = violation.proof.iter().map(|op| op.invoked_ms).chain(writes_ms).collect();

@@ -5,6 +5,7 @@ use std::io::{self, BufRead};
 
 use crate::results::{ProofRow, Results};
 use histories::history::History;
+use histories::history::excerpts::Excerpt;
 use histories::history::sent::{MESSAGES_FILE_NAME, SentWrite};
 
 /// How long after an operation its node's messages may still be caused by it, and how long before it received
@@ -15,8 +16,14 @@ const MOST: usize = 24;
 /// A message is late if it spent at least this long in its link, ms.
 pub(super) const LATE_MS: f64 = 50.0;
 
-/// A message: a datagram, or a piece of data of a connection.
-#[derive(Clone, Copy, Debug, PartialEq)]
+/// The link takes the time for `messages.csv` this much later than for the other files, unless it is held up between them; ms.
+const LATER_MS: f64 = 0.1;
+const HELD_UP_MS: f64 = 50.0;
+/// The precision of `messages.csv`, ms.
+const ROUNDED_MS: f64 = 0.001;
+
+/// A message: a datagram, a piece of data of a connection, or the pieces of one excerpt.
+#[derive(Clone, Debug, PartialEq)]
 pub struct Message {
     /// The sender; see [`Messages::name`].
     pub from: u16,
@@ -28,9 +35,16 @@ pub struct Message {
     pub sent_ms: f64,
     /// When the link delivered it; `None`: it was lost.
     pub received_ms: Option<f64>,
+    /// What it says, if that was recorded.
+    pub text: Option<Box<str>>,
 }
 
 impl Message {
+    /// Its text, or else its length.
+    pub(super) fn about(&self) -> String {
+        self.text.as_deref().map_or_else(|| checks::counted(self.bytes, "byte"), str::to_owned)
+    }
+
     fn is_odd(&self) -> bool {
         self.received_ms.is_none_or(|ms| ms - self.sent_ms >= LATE_MS)
     }
@@ -42,20 +56,63 @@ pub struct Messages {
     nodes: Vec<String>,
     /// In the order in which they were sent.
     list: Vec<Message>,
+    /// When each row of the file was sent, in order, with the place of its message in `list`.
+    pieces: Vec<(f64, usize)>,
 }
 
 impl Messages {
     /// Reads `messages.csv`. Skips invalid rows, and those of nodes that are not in `nodes`.
     pub fn read(mut file: impl BufRead, nodes: &[&str]) -> io::Result<Self> {
         let mut found =
-            Messages { nodes: nodes.iter().map(|node| (*node).to_owned()).collect(), list: Vec::new() };
+            Messages { nodes: nodes.iter().map(|node| (*node).to_owned()).collect(), ..Self::default() };
         let mut line = Vec::new();
         while file.read_until(b'\n', &mut line)? > 0 {
             found.list.extend(std::str::from_utf8(&line).ok().and_then(|line| found.parse(line)));
             line.clear();
         }
         found.list.sort_by(|one, other| one.sent_ms.total_cmp(&other.sent_ms));
+        found.pieces = found.list.iter().map(|message| message.sent_ms).zip(0..).collect();
         Ok(found)
+    }
+
+    /// Reads `excerpts.jsonl`, and makes one message of the pieces of each line. Skips lines that fit no message.
+    pub fn add_excerpts(&mut self, file: impl BufRead) {
+        let lines = file.split(b'\n').map_while(Result::ok);
+        let excerpts: Vec<Excerpt> = lines.filter_map(|line| serde_json::from_slice(&line).ok()).collect();
+        let of_one =
+            |(number, it): (usize, &Excerpt)| Vec::from_iter(it.pieces.iter().map(|piece| (*piece, number)));
+        let mut excerpt_of = vec![None; self.list.len()];
+        for ((ns, bytes), number) in histories::sorted(excerpts.iter().enumerate().flat_map(of_one)) {
+            let Excerpt { from, to, .. } = &excerpts[number];
+            let mut later = self.sent_after((from, to), ns as f64 / 1e6, HELD_UP_MS);
+            if let Some((_, at)) =
+                later.find(|(_, at)| excerpt_of[*at].is_none() && self.list[*at].bytes == bytes)
+            {
+                excerpt_of[at] = Some(number);
+            }
+        }
+        let (mut place_of, mut places) = (vec![None; excerpts.len()], Vec::new());
+        for (piece, number) in std::mem::take(&mut self.list).into_iter().zip(excerpt_of) {
+            let new = self.list.len();
+            let place = number.map_or(new, |number| *place_of[number].get_or_insert(new));
+            places.push(place);
+            if let Some(whole) = self.list.get_mut(place) {
+                whole.bytes = whole.bytes.saturating_add(piece.bytes);
+                whole.received_ms =
+                    whole.received_ms.zip(piece.received_ms).map(|(one, other)| one.max(other));
+            } else {
+                self.list.push(Message { text: number.map(|it| excerpts[it].text.as_str().into()), ..piece });
+            }
+        }
+        self.pieces.iter_mut().for_each(|(_, at)| *at = places[*at]);
+    }
+
+    /// The pieces of a link that were sent at `ms`, or less than `within_ms` later.
+    fn sent_after(&self, link: (&str, &str), ms: f64, within_ms: f64) -> impl Iterator<Item = (f64, usize)> {
+        let first = self.pieces.partition_point(|(sent_ms, _)| *sent_ms < ms - ROUNDED_MS);
+        let near =
+            self.pieces[first..].iter().copied().take_while(move |(sent_ms, _)| *sent_ms < ms + within_ms);
+        near.filter(move |(_, at)| (self.name(self.list[*at].from), self.name(self.list[*at].to)) == link)
     }
 
     fn parse(&self, line: &str) -> Option<Message> {
@@ -68,7 +125,14 @@ impl Messages {
         fields.next()?;
         let (bytes, sent, received) = (fields.next()?, fields.next()?, fields.next()?);
         let received_ms = if received.is_empty() { None } else { Some(finite(received)?) };
-        Some(Message { from, to, bytes: bytes.parse().ok()?, sent_ms: finite(sent)?, received_ms })
+        Some(Message {
+            from,
+            to,
+            bytes: bytes.parse().ok()?,
+            sent_ms: finite(sent)?,
+            received_ms,
+            text: None,
+        })
     }
 
     pub(super) fn nodes(&self) -> &[String] {
@@ -82,21 +146,11 @@ impl Messages {
     /// For each message, the writes that were recognised in it. The two files have only the time in common, so a write is
     /// left out if that fits two messages.
     pub(super) fn carried<'h>(&self, history: Option<&'h History>) -> Vec<Vec<&'h SentWrite>> {
-        /// The link takes the time for this file this much later at most, ms.
-        const LATER_MS: f64 = 0.1;
-        /// The precision of this file, ms.
-        const ROUNDED_MS: f64 = 0.001;
         let mut carried: Vec<Vec<&SentWrite>> = vec![Vec::new(); self.list.len()];
         for sent in history.and_then(|history| history.sent.as_ref()).into_iter().flat_map(|all| all.all()) {
-            let ms = sent.time as f64 / 1e6;
-            let first = self.list.partition_point(|message| message.sent_ms < ms - ROUNDED_MS);
-            let near =
-                (first..).zip(&self.list[first..]).take_while(|(_, message)| message.sent_ms < ms + LATER_MS);
-            let mut of_link = near.filter(|(_, message)| {
-                self.name(message.from) == &*sent.from && self.name(message.to) == &*sent.to
-            });
-            if let Some((at, message)) = of_link.next()
-                && of_link.next().is_none_or(|(_, next)| next.sent_ms > message.sent_ms)
+            let mut of_link = self.sent_after((&sent.from, &sent.to), sent.time as f64 / 1e6, LATER_MS);
+            if let Some((ms, at)) = of_link.next()
+                && of_link.find(|(_, next)| *next != at).is_none_or(|(next_ms, _)| next_ms > ms)
             {
                 carried[at].push(sent);
             }
@@ -139,11 +193,9 @@ impl Messages {
     pub fn near(&self, from: &str, to: &str, sent_ms: f64) -> Option<&Message> {
         /// Tolerance: the link timestamps each message twice.
         const APART_MS: f64 = 2.0;
-        let apart = |message: &Message| (message.sent_ms - sent_ms).abs();
-        let is_it = |message: &&Message| {
-            apart(message) <= APART_MS && self.name(message.from) == from && self.name(message.to) == to
-        };
-        self.list.iter().filter(is_it).min_by(|one, other| apart(one).total_cmp(&apart(other)))
+        let apart = |(ms, _): &(f64, usize)| (ms - sent_ms).abs();
+        let near = self.sent_after((from, to), sent_ms - APART_MS, 2.0 * APART_MS);
+        near.min_by(|one, other| apart(one).total_cmp(&apart(other))).map(|(_, at)| &self.list[at])
     }
 
     /// Selects the messages most relevant to these operations, in the order in which they were sent: for each
@@ -250,6 +302,23 @@ mod tests {
         let delivery = op(None, "C", 12.0, 12.0);
         assert_eq!(shown(&messages, &[&delivery]), ["B>C 11.2"]);
         assert!(messages.relevant_to(&[&op(Some(1), "Z", 10.0, 20.0)]).is_empty());
+    }
+
+    #[test]
+    fn the_pieces_of_an_excerpt_are_one_message_that_has_arrived_with_the_last() {
+        let file =
+            "A,B,tcp,90,1.0,1.1\nA,B,tcp,90,1.0,1.2\nA,B,tcp,5,1.5,1.6\nA,B,tcp,8,9.0,9.5\nA,B,tcp,7,9.1,\n";
+        let mut messages = Messages::read(file.as_bytes(), &["A", "B"]).unwrap();
+        let excerpts = r#"{"from":"A","to":"B","pieces":[[999000,90],[9050000,7]],"text":"second"}
+            {"from":"A","to":"B","pieces":[[990000,90],[1400000,8]],"text":"first"}
+            {"from":"B","to":"A","pieces":[[1400000,5]],"text":"of another link"}
+            {"from":"#;
+        messages.add_excerpts(excerpts.as_bytes());
+        let all = Vec::from_iter(
+            messages.list.iter().map(|it| format!("{} {} {:?}", it.about(), it.bytes, it.received_ms)),
+        );
+        assert_eq!(all, ["first 98 Some(9.5)", "second 97 None", "5 bytes 5 Some(1.6)"]);
+        assert_eq!(messages.near("A", "B", 9.0).unwrap().about(), "first");
     }
 
     #[test]

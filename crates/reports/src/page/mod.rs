@@ -28,7 +28,7 @@ use crate::settled::settled;
 use std::fmt::Write as _;
 use std::hash::{Hash as _, Hasher as _};
 
-use super::evidence::{describe_check, describe_fault, scalar};
+use super::evidence::{describe_check, describe_fault, outcomes, scalar};
 use super::isolation;
 use super::problems::{self, Problem};
 use super::results::{CheckRow, LoadRow, Results};
@@ -49,6 +49,8 @@ pub use sequence::messages_picture;
 
 /// The style sheet of the page.
 pub const STYLE: &str = include_str!("page.css");
+/// Its layout, which the other pages do not share.
+const SCREEN: &str = include_str!("screen.css");
 /// The part of the script that draws time axes and faults on a canvas.
 pub const DRAWING: &str = include_str!("script/draw.js");
 /// Maximum length of a cell, in characters.
@@ -63,30 +65,35 @@ pub fn render(results: &Results, files: &RunFiles<'_>) -> String {
         "<!doctype html>\n<html lang=\"en\">\n<head>\n<meta charset=\"utf-8\">\n\
          <meta name=\"viewport\" content=\"width=device-width, initial-scale=1\">\n\
          <meta http-equiv=\"Content-Security-Policy\" content=\"default-src 'none'; img-src data:; style-src 'unsafe-inline'; script-src 'nonce-{nonce}'\">\n\
-         <title>{}</title>\n<style>\n{STYLE}</style>\n</head>\n<body>\n",
+         <title>{}</title>\n<style>\n{STYLE}{SCREEN}</style>\n</head>\n<body>\n",
         shown(&title)
     );
-    out.push_str(&head(results, files));
-    out.push_str("<main>\n");
-    out.extend(files.shrunk.as_ref().map(needed));
-    let mut drawn = 0;
     let problems = problems::group(&results.checks);
-    for (at, problem) in problems.iter().enumerate() {
-        out.push_str(&finding::section(results, (at + 1, problem), files, drawn));
-        drawn += drawn_of(problem).len();
-        // The first violation explains the verdict better than the table.
-        if at == 0 {
-            out.push_str(&judged(results, files));
-        }
+    out.push_str(&head(results, &problems, files));
+    let (findings, tables) = match problems.is_empty() {
+        true => (troubles(results) + &judged(results, files), String::new()),
+        false => (finding::sections(results, &problems, files) + &troubles(results), judged(results, files)),
+    };
+    let _ = writeln!(
+        out,
+        "<nav id=\"views\" aria-label=\"Parts of the report\"></nav>\n<main>\n<div id=\"debugger\" data-view=\"Run\">\
+         <div id=\"findings\">\n{}{findings}</div>\n{}</div>",
+        files.shrunk.as_ref().map(needed).unwrap_or_default(),
+        whole::section(results, files)
+    );
+    let measured = match files.is_imported() {
+        true => String::new(),
+        false => whole::charts(files).to_owned() + &figures(results) + &agreement(results, files),
+    };
+    let views = [
+        ("Checks", tables),
+        ("Faults", faults(results)),
+        ("Measurements", measured),
+        ("Reproduce", about(results, files)),
+    ];
+    for (name, view) in views.iter().filter(|(_, view)| !view.is_empty()) {
+        let _ = writeln!(out, "<div data-view=\"{name}\">\n{view}</div>");
     }
-    if problems.is_empty() {
-        out.push_str(&judged(results, files));
-    }
-    out.push_str(&whole::section(results, files));
-    if !files.is_imported() {
-        out.extend([faults(results), figures(results), agreement(results, files), troubles(results)]);
-    }
-    out.push_str(&about(results, files));
     out.push_str("</main>\n");
     if whole::has_timeline(files) {
         let _ = writeln!(out, "<script nonce=\"{nonce}\">\n{}</script>", whole::script());
@@ -109,7 +116,7 @@ fn class(verdict: Verdict) -> &'static str {
     verdict.name()
 }
 
-fn head(results: &Results, files: &RunFiles<'_>) -> String {
+fn head(results: &Results, problems: &[Problem], files: &RunFiles<'_>) -> String {
     let nodes: Vec<&str> = results.nodes.iter().map(|node| node.id.as_str()).collect();
     let cell: String = results.cell.iter().map(|(name, value)| format!(" · {name}={value}")).collect();
     let started = match results.started.as_str() {
@@ -118,7 +125,7 @@ fn head(results: &Results, files: &RunFiles<'_>) -> String {
     };
     let LoadRow { ok, fail, info, .. } = results.load;
     let counts =
-        format!("{}: {ok} ok, {fail} fail, {info} info", checks::counted(ok + fail + info, "operation"));
+        format!("{}: {}", checks::counted(ok + fail + info, "operation"), outcomes([ok, fail, info]));
     let facts = match files.is_imported() {
         true => format!("<p>{counts}</p>"),
         false => format!(
@@ -132,8 +139,11 @@ fn head(results: &Results, files: &RunFiles<'_>) -> String {
         class(results.verdict),
         shown(&results.workload),
     );
-    if !results.why.is_empty() {
-        let lines: String = results.why.iter().map(|why| format!("<li>{}</li>", shown(why))).collect();
+    // The findings follow under the same words.
+    let titles = Vec::from_iter(problems.iter().map(Problem::title));
+    let others = results.why.iter().filter(|why| !titles.contains(why));
+    let lines: String = others.map(|why| format!("<li>{}</li>", shown(why))).collect();
+    if !lines.is_empty() {
         let _ = writeln!(out, "<ul>{lines}</ul>");
     }
     out.push_str("</header>\n");

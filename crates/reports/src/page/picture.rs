@@ -17,6 +17,7 @@ pub(super) const STYLE: &str = "svg{background:#fff}text{font:12px system-ui,san
     .v0 line{stroke:#2f6fde}.v0 polygon,.message.v0 text,.held.v0{fill:#2f6fde}.v1 line{stroke:#b4561a}.v1 polygon,.message.v1 text,.held.v1,.op.ok.v1 rect{fill:#b4561a}\
     .v2 line{stroke:#8a3ab9}.v2 polygon,.message.v2 text,.held.v2,.op.ok.v2 rect{fill:#8a3ab9}\
     .op.ok rect{fill:#2f6fde}.op.fail rect{fill:#8a929b}.op.info rect{fill:none;stroke:#c98a12;stroke-dasharray:4 3}\
+    .op.impossible rect{stroke:#b3261e;stroke-width:3}.impossible text{fill:#b3261e}.order{stroke:#1c2126;fill:#fff}.order.broken line{stroke:#b3261e;stroke-dasharray:4 3}\
     path{fill:none;stroke:#1c2126;stroke-width:1.5}path.p95{stroke-dasharray:7 4}path.p99{stroke-dasharray:2 3}\
     .curve{stroke-width:2}.c0{stroke:#2f6fde}.c1{stroke:#c2571a}.c2{stroke:#14702f}.c3{stroke:#8a3ab9}.c4{stroke:#8a5a00}.c5{stroke:#5b6570}";
 

@@ -9,8 +9,8 @@ use super::logs::{NodeLog, moments_ms};
 use super::messages::Messages;
 use crate::Results;
 use crate::shrunk::{self, Shrinking};
-use histories::history::History;
 use histories::history::sent::MESSAGES_FILE_NAME;
+use histories::history::{History, excerpts};
 use loads::{Load, RunRecord};
 
 /// Maximum number of bytes shown per log.
@@ -54,7 +54,7 @@ impl<'a> RunFiles<'a> {
             maelstrom: record.and_then(|record| record.observed.declared.maelstrom.as_deref()),
             logs: logs(folder, &nodes, &moments_ms(results, history, load)),
             workload: head(&folder.join("workload.toml")).ok(),
-            messages: messages(&folder.join(MESSAGES_FILE_NAME), &nodes).unwrap_or_default(),
+            messages: messages(folder, &nodes).unwrap_or_default(),
             shrunk: head(&folder.join(shrunk::FILE_NAME))
                 .ok()
                 .and_then(|text| serde_json::from_str(&text).ok()),
@@ -77,8 +77,13 @@ fn logs(folder: &Path, nodes: &[&str], moments_ms: &[f64]) -> Vec<NodeLog> {
     nodes.iter().filter(|node| is_name(node)).filter_map(log).collect()
 }
 
-fn messages(path: &Path, nodes: &[&str]) -> io::Result<Messages> {
-    Messages::read(BufReader::new(regular(path)?).take(MESSAGE_BYTES), nodes)
+fn messages(folder: &Path, nodes: &[&str]) -> io::Result<Messages> {
+    let open = |name| regular(&folder.join(name)).map(|file| BufReader::new(file).take(MESSAGE_BYTES));
+    let mut messages = Messages::read(open(MESSAGES_FILE_NAME)?, nodes)?;
+    if let Ok(file) = open(excerpts::FILE_NAME) {
+        messages.add_excerpts(file);
+    }
+    Ok(messages)
 }
 
 /// Whether a node's id is safe as part of a file name: a foreign `results.json` must not refer to other files.

@@ -81,8 +81,8 @@ pub fn messages_picture(results: &Results, files: &RunFiles<'_>, window: Range<D
             (next_ms * 1e3).floor()
         ));
     }
-    notes.push("Rows are in order, not to scale. Requests are drawn as clients saw them; the harness's own are left out. Of a message in which no \
-         written value was recognised, only the length is known.".into());
+    notes.push("Rows are in order, not to scale. Requests are drawn as clients saw them; the harness's own are left out. Of a message \
+         without an excerpt, only the length is known.".into());
     notes.extend(files.messages.gaps(results, files.history));
     let nodes: Vec<&str> = results.nodes.iter().map(|node| node.id.as_str()).collect();
     let rows: Vec<Row> =
@@ -123,6 +123,7 @@ fn row(ms: f64, event: &Event<'_>, nodes: &[&str], files: &RunFiles<'_>) -> Row 
         |op: &Op| if is_of_broadcasts && load.spec(&op.f).mutates() { BROADCAST } else { &*op.f }.to_owned();
     let column = |node: Option<&str>| nodes.iter().position(|known| Some(*known) == node).map(|at| at + 1);
     let at_once = |ends: Option<(usize, usize)>| ends.map(|(from, to)| (from, to, Some(ms)));
+    let client = |op: &Op| crate::violations::client(op.process, nodes.iter().copied());
     let short = |text: String| one_line(&text, VALUE_WIDTH);
     let (text, class, arrow) = match event {
         Event::Message(message, writes) => {
@@ -136,7 +137,7 @@ fn row(ms: f64, event: &Event<'_>, nodes: &[&str], files: &RunFiles<'_>) -> Row 
             let mut texts: Vec<&str> = writes.iter().map(|sent| &*sent.message).collect();
             texts.dedup();
             let what = match texts[..] {
-                [] => counted(message.bytes, "byte"),
+                [] => message.about(),
                 [only] => only.to_owned(),
                 [first, ..] => format!("{first} and more, with {} written values in all", writes.len()),
             };
@@ -151,7 +152,7 @@ fn row(ms: f64, event: &Event<'_>, nodes: &[&str], files: &RunFiles<'_>) -> Row 
             let words =
                 [Some(asked(op)), op.key.as_deref().filter(|_| !is_of_broadcasts).map(str::to_owned), input];
             let what = short(words.into_iter().flatten().collect::<Vec<_>>().join(" "));
-            let text = format!("p{} → {}: {what}", op.process, node.unwrap_or("?"));
+            let text = format!("{} → {}: {what}", client(op), node.unwrap_or("?"));
             (text, "message v0", at_once(column(node).map(|to| (CLIENTS, to))))
         }
         Event::Completion(op) if op.is_ok() => {
@@ -163,14 +164,14 @@ fn row(ms: f64, event: &Event<'_>, nodes: &[&str], files: &RunFiles<'_>) -> Row 
                 }
                 _ => short(format!(": {}", op.output())),
             };
-            let text = format!("{} → p{}: {} ok{output}", node.unwrap_or("?"), op.process, asked(op));
+            let text = format!("{} → {}: {} ok{output}", node.unwrap_or("?"), client(op), asked(op));
             (text, "message v0", at_once(column(node).map(|from| (from, CLIENTS))))
         }
         // The history does not tell whether the node has answered, so there is no arrow.
         Event::Completion(op) => {
             let outcome = if op.outcome == Outcome::Fail { "failed" } else { "has an unknown outcome" };
             let error = op.error.as_ref().map(|error| short(format!(": {error}"))).unwrap_or_default();
-            (format!("p{}'s {} {outcome}{error}", op.process, asked(op)), "message", None)
+            (format!("{}'s {} {outcome}{error}", client(op), asked(op)), "message", None)
         }
         Event::Delivery(delivery) => {
             let text = short(format!("{} delivers {}", delivery.node, delivery.entry.value));

@@ -7,24 +7,27 @@ use std::fmt::Write as _;
 
 use serde_json::{Map, Value as Json, json};
 
-use super::logs::{NodeLog, moments_ms};
+use super::logs::{NodeLog, moments_ms, of_violation};
 use super::run_files::RunFiles;
 use super::sample::Sample;
 use super::{columns, series, shown};
 use crate::evidence::describe_fault;
+use crate::problems::Found;
 use crate::results::{FaultRow, Results};
 use crate::style::{clean, one_line};
 use crate::{problems, violations};
 use histories::history::{Fault, History};
 
 /// The parts of the script in the order of their dependencies; all share one scope.
-const PARTS: [&str; 9] = [
+const PARTS: [&str; 11] = [
     include_str!("script/data.js"),
     include_str!("script/view.js"),
     include_str!("script/draw.js"),
     include_str!("script/timeline.js"),
     include_str!("script/charts.js"),
     include_str!("script/messages.js"),
+    include_str!("script/moment.js"),
+    include_str!("script/screen.js"),
     include_str!("script/logs.js"),
     include_str!("script/save.js"),
     include_str!("script/main.js"),
@@ -58,30 +61,40 @@ const CONTROLS: &str = r#"<form id="filters" aria-label="Which operations are sh
 <button type="button" data-act="in" aria-label="zoom in">+</button><button type="button" data-act="out" aria-label="zoom out">−</button>
 <button type="button" data-act="whole">whole run</button>
 <button type="button" data-act="before">previous</button><button type="button" data-act="next">next operation</button>
-</div>
+<details><summary class="plain">colours and keys</summary>
 <p class="legend"><span><i class="ok"></i>ok</span> <span><i class="fail"></i>fail: certainly did not happen</span> <span><i class="info"></i>info: outcome unknown</span> <span class="of-runs"><i class="shade"></i>fault in force</span> <span class="of-runs"><i class="phase"></i>a phase begins: load, heal, settle</span> <span class="of-proofs"><i class="proof"></i>part of a proof</span></p>
+<p id="help" class="faint">Drag to move, pinch or use the wheel to zoom (click first), double-click to look closer, drag on the small picture to choose a part.
+<span class="keys">With the keyboard: <kbd>←</kbd> <kbd>→</kbd> move, <kbd>+</kbd> <kbd>−</kbd> zoom, <kbd>Home</kbd> the whole run, <kbd>↑</kbd> <kbd>↓</kbd> rows, <kbd>n</kbd> <kbd>p</kbd> next and previous operation, <kbd>/</kbd> filter, <kbd>Esc</kbd> clear.</span></p>
+<p class="faint of-runs">A message in which a written value was recognised is blue. A lost one is red, and ends before the node that it was for. Point at an arrow for its details; drag across the picture to look closer.</p>
+</details>
+</div>
 <p id="status" role="status" aria-live="polite"></p>
 <canvas id="overview" aria-hidden="true"></canvas>
 <div class="stack"><canvas id="timeline" tabindex="0" role="application" aria-label="Timeline of all operations" aria-describedby="help status"></canvas><div id="tip" hidden></div></div>
-<p id="help" class="faint">Drag to move, pinch or use the wheel to zoom (click first), double-click to look closer, drag on the small picture to choose a part.
-<span class="keys">With the keyboard: <kbd>←</kbd> <kbd>→</kbd> move, <kbd>+</kbd> <kbd>−</kbd> zoom, <kbd>Home</kbd> the whole run, <kbd>↑</kbd> <kbd>↓</kbd> rows, <kbd>n</kbd> <kbd>p</kbd> next and previous operation, <kbd>/</kbd> filter, <kbd>Esc</kbd> clear.</span></p>
-<dl id="told" role="status" aria-live="polite"></dl>
 "#;
-const CHARTS: &str = r#"<h3>Latency</h3>
-<p class="faint">Each operation by when it was sent, on a logarithmic scale. Lines: of those that ended ok, <b>p50</b> (solid), <b>p95</b> (dashed), <b>p99</b> (dotted).</p>
+const MOMENT: &str = r#"<div id="moment"><h3><span id="when"></span><span id="in-force"></span></h3>
+<ol id="events" tabindex="0" aria-label="Operations, messages and faults around that moment"></ol>
+<dl id="told" role="status" aria-live="polite"></dl></div>
+"#;
+const CHARTS: &str = r#"<section class="scripted" hidden><h2>Latency</h2>
+<p class="faint"><button type="button" data-act="whole">whole run</button> Each operation in the timeline's part of the run, on a logarithmic scale. Lines: of those that ended ok, <b>p50</b> (solid), <b>p95</b> (dashed), <b>p99</b> (dotted).</p>
 <canvas id="latency" role="img" aria-label="Latency of each operation over time"></canvas>
-<h3>Rate</h3>
+<h2>Rate</h2>
 <p class="faint">Operations a second by when they were sent, coloured by how they ended.</p>
-<canvas id="rate" role="img" aria-label="Operations a second over time"></canvas>
+<canvas id="rate" role="img" aria-label="Operations a second over time"></canvas></section>
 "#;
-const MESSAGES: &str = r#"<p class="faint">What passed the links in the part of the run that is shown. A message in which a written value was recognised is blue. A lost one is red, and ends before the node that it was for. Point at an arrow for its details; drag across the picture to look closer.</p>
-<p id="message-status" role="status"></p>
+const MESSAGES: &str = r#"<p id="message-status" role="status"></p>
 <div class="stack"><canvas id="messages" role="img" aria-label="Messages between the nodes over time" aria-describedby="message-status"></canvas><div id="message-tip" hidden></div></div>
 "#;
 
 /// Whether the page has a timeline, and therefore needs the script.
 pub(super) fn has_timeline(files: &RunFiles<'_>) -> bool {
     files.history.is_some_and(|history| !history.ops.is_empty() || !history.deliveries.is_empty())
+}
+
+/// The pictures of latency and rate, which follow the timeline.
+pub(super) fn charts(files: &RunFiles<'_>) -> &'static str {
+    if has_timeline(files) { CHARTS } else { "" }
 }
 
 /// The section, followed by the data for the script.
@@ -111,11 +124,16 @@ pub(super) fn section(results: &Results, files: &RunFiles<'_>) -> String {
     });
     let file = if files.is_imported() { "the history" } else { "history.jsonl" };
     let mut embedded = String::new();
-    let of_messages = (!files.messages.list().is_empty())
-        .then(|| columns::embed_messages(&files.messages, history, &mut embedded));
+    let focus_ms = moments_ms(results, files.history, files.load).first().copied();
+    let mut facts = Map::from_iter([("focus_us".into(), focus_ms.map(|ms| ms * 1e3).into())]);
+    if !files.messages.list().is_empty() {
+        let tables =
+            columns::embed_messages(&files.messages, history, focus_ms.unwrap_or(0.0), &mut embedded);
+        facts.insert("messages".into(), tables);
+    }
     let room = MOST_BYTES.saturating_sub(logs.len() + embedded.len()).max(LEAST_BYTES);
-    let (every, timeline) = timeline(results, (files, history), of_messages, room);
-    let of_run = if files.is_imported() { String::new() } else { messages(results, files) + CHARTS };
+    let (every, timeline) = timeline(results, (files, history), facts, room);
+    let of_run = if files.is_imported() { String::new() } else { messages(results, files) };
     let sampled = match every {
         1 => String::new(),
         _ => format!(
@@ -123,7 +141,10 @@ pub(super) fn section(results: &Results, files: &RunFiles<'_>) -> String {
              {every} of the others; {file} has them all.</p>\n"
         ),
     };
-    let _ = writeln!(out, "<div id=\"explore\" hidden>\n{sampled}{CONTROLS}{of_run}</div>");
+    let _ = writeln!(
+        out,
+        "<div id=\"explore\" hidden>\n<div id=\"charts\">{sampled}{CONTROLS}{of_run}</div>{MOMENT}</div>"
+    );
     let pictures = if files.is_imported() { Vec::new() } else { series::pictures(history) };
     let still: String = pictures
         .into_iter()
@@ -138,14 +159,14 @@ pub(super) fn section(results: &Results, files: &RunFiles<'_>) -> String {
          {file} has every operation.</p>\n"
     );
     let _ = writeln!(out, "<div id=\"still\">{missing}{still}</div>");
-    out + &logs + "</section>\n" + &embedded + &timeline
+    out + "</section>\n" + &logs + &embedded + &timeline
 }
 
 /// The operations and all other data for the script, in about `room` bytes, and of how many operations it has one.
 fn timeline(
     results: &Results,
     (files, history): (&RunFiles<'_>, &History),
-    messages: Option<Json>,
+    mut facts: Map<String, Json>,
     room: usize,
 ) -> (usize, String) {
     let found = problems::group(&results.checks);
@@ -153,13 +174,18 @@ fn timeline(
         found.iter().flat_map(super::drawn_of).flat_map(|(_, violation)| violation.ops.iter().copied());
     let mut sample = Sample::new(history, &histories::sorted(proofs));
     sample.every = (sample.total() * ROW_BYTES).div_ceil(room);
-    let focus_ms = moments_ms(results, files.history, files.load).first().copied();
+    let told = |(check, violation): Found| {
+        let title = clean(&one_line(&violations::title(violation), LABEL_WIDTH));
+        let moments = of_violation(results, violation, files.history.zip(files.load));
+        let moments_us = Vec::from_iter(moments.iter().map(|ms| ms * 1e3));
+        json!({"title": format!("{}: {title}", clean(&check.name)), "ops": violation.ops, "moments_us": moments_us})
+    };
+    facts.insert("violations".into(), found.iter().flat_map(super::drawn_of).map(told).collect());
     loop {
         let mut out = String::new();
         let mut tables =
             columns::embed(history, &sample, files.load.is_some_and(|load| load.custom.is_some()), &mut out);
-        tables.extend(messages.clone().map(|messages| ("messages".to_owned(), messages)));
-        tables.insert("focus_us".into(), focus_ms.map(|ms| ms * 1e3).into());
+        tables.extend(facts.clone());
         tables.insert("events".into(), files.is_imported().into());
         let data = data(results, history, tables);
         let _ = writeln!(out, "<script type=\"application/json\" id=\"run-data\">{data}</script>");
@@ -194,12 +220,6 @@ fn data(results: &Results, history: &History, mut tables: Map<String, Json>) -> 
         .iter()
         .map(|(phase, began_ns)| json!({"name": phase, "from": began_ns / 1000}))
         .collect();
-    let found = problems::group(&results.checks);
-    let found = found.iter().flat_map(super::drawn_of).map(|(check, violation)| {
-        let title = clean(&one_line(&violations::title(violation), LABEL_WIDTH));
-        json!({"title": format!("{}: {title}", clean(&check.name)), "ops": violation.ops})
-    });
-    tables.insert("violations".into(), found.collect());
     tables.insert("name".into(), clean(&results.workload).into());
     tables.insert("pictureStyle".into(), super::picture::STYLE.into());
     tables.insert("faults".into(), faults.into());
@@ -225,7 +245,7 @@ fn logs(logs: &[NodeLog]) -> String {
         return String::new();
     }
     let mut out = String::from(
-        "<h3>Node logs</h3>\n<p class=\"faint\">What each node printed, with the second it was received. Of a long log, the lines around the violations and the last ones \
+        "<div id=\"logs\"><h3>Node logs</h3>\n<p class=\"faint\">What each node printed, with the second it was received. Of a long log, the lines around the violations and the last ones \
          are here. <span class=\"scripted\" hidden>Choose an \
          operation, and every log scrolls to that moment; click a line, and the timeline does.</span></p>\n<div class=\"logs\">\n",
     );
@@ -246,6 +266,6 @@ fn logs(logs: &[NodeLog]) -> String {
             shown(&log.node)
         );
     }
-    out.push_str("</div>\n");
+    out.push_str("</div></div>\n");
     out
 }

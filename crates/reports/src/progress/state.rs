@@ -137,9 +137,8 @@ impl RunStatus {
         }
     }
 
-    /// Formats the current state: `main 5.0 of 12 s: 998 ok, 0 fail, 2 info, 200/s; kill B`.
+    /// Formats the current state: `main 5.0 of 12 s: 998 ok, 2 fail, 200/s; kill B`.
     pub(super) fn status(&self, elapsed: Duration) -> String {
-        let [ok, fail, info] = self.counts;
         let spent = elapsed.saturating_sub(self.phase_began).as_secs_f64();
         if let (Phase::Settle, Some(unsettled)) = (self.phase, &self.unsettled) {
             return format!("settle {spent:.1} s: {unsettled}");
@@ -151,7 +150,7 @@ impl RunStatus {
             Phase::Settle => format!("settle {spent:.1} s"),
             Phase::Done => "done".to_owned(),
         };
-        let mut out = format!("{phase}: {ok} ok, {fail} fail, {info} info");
+        let mut out = format!("{phase}: {}", crate::evidence::outcomes(self.counts));
         if let (Phase::Main, Some(rate)) = (self.phase, self.rate) {
             out.push_str(&format!(", {rate:.0}/s"));
         }
@@ -244,7 +243,7 @@ mod tests {
     main: load and faults for 12 s
     fault: kill B
     fault: partition A | B C
-    main 9.0 of 12 s: 1100 ok, 9 fail, 1 info, 76/s; kill B, partition A | B C
+    main 9.0 of 12 s: 1100 ok, 9 fail, 1 info (outcome unknown), 76/s; kill B, partition A | B C
     lifted: kill B
     lifted: partition A | B C; it did not take effect
     heal: lifting every fault

@@ -24,7 +24,7 @@ fn a_valid_run() {
     assert_eq!((results.verdict, results.exit_code), (Verdict::Valid, 0));
     insta::assert_snapshot!(plain(&results), @r"
     outage · seed 42 · 3 nodes (A B C) · 14.3 s
-    4 operations: 3 ok, 0 fail, 1 info; 0.3 a second of 0.3 asked
+    4 operations: 3 ok, 0 fail, 1 info (outcome unknown); 0.3 a second of 0.3 asked
     - 1 info at B: timeout after 1s
     The replicas agreed 812 ms after the heal
 
@@ -101,7 +101,7 @@ fn an_invalid_run() {
     assert_eq!((results.verdict, results.exit_code), (Verdict::Invalid, 1));
     insta::assert_snapshot!(plain(&results), @r#"
     outage · seed 42 · 3 nodes (A B C) · 14.3 s
-    4 operations: 3 ok, 0 fail, 1 info; 0.3 a second of 0.3 asked
+    4 operations: 3 ok, 0 fail, 1 info (outcome unknown); 0.3 a second of 0.3 asked
     - 1 info at B: timeout after 1s
 
     invalid: convergence, lww; valid: read-your-writes; staleness: 3% stale
@@ -112,7 +112,6 @@ fn an_invalid_run() {
       found: by convergence
        rule: Once writes and faults have ended, all replicas come to hold the same
              data.
-      cause: "kill B 3.0–7.0 s" was in force when A took it, and B never showed it.
       proof: After the heal all replicas must hold the same value under k3, but A
              and C hold 118 and B holds 97.
              p1 A  write k3=118     ok  4.120–4.121 s    ts 41 of A
@@ -125,7 +124,7 @@ fn an_invalid_run() {
      faults: kill B 3.0–7.0 s
      at end: A, C: 118 (ts 41 of A)
              B: 97 (ts 40 of B)
-       next: harness explain diverged
+       more: harness explain diverged
 
     Acknowledged writes of one or more keys were lost, or gave way to older ones
       [lost-update]
@@ -135,20 +134,22 @@ fn an_invalid_run() {
       proof: Acknowledged write 1 is gone.
        next: harness explain lost-update
 
-    INVALID guarantees were violated:
-    - The replicas disagree on one or more keys [diverged]
-    - Acknowledged writes of one or more keys were lost, or gave way to older ones
-      [lost-update]
     To see the whole report:
       harness report results/outage/2026-01-31T10-15-00Z-seed42 --verbose
     To see which node sent what to whom:
       harness trace results/outage/2026-01-31T10-15-00Z-seed42 k3
-    To see the proof in pictures:
-      results/outage/2026-01-31T10-15-00Z-seed42/report.html
     To find which faults cause this:
       harness shrink results/outage/2026-01-31T10-15-00Z-seed42
     Run it again with the same seed:
       harness run workloads/outage.toml --seed 42
+
+    INVALID guarantees were violated:
+    - The replicas disagree on one or more keys [diverged]
+    - Acknowledged writes of one or more keys were lost, or gave way to older ones
+      [lost-update]
+    Begin with [diverged]:
+      cause: "kill B 3.0–7.0 s" was in force when A took it, and B never showed it.
+       next: open results/outage/2026-01-31T10-15-00Z-seed42/report.html
     "#);
 }
 
@@ -207,6 +208,7 @@ fn colours_do_not_change_the_text() {
       ESC[2mfound:ESC[0m by lww
     ESC[31;1mINVALIDESC[0m guarantees were violated:
     - The replicas disagree on one or more keys [diverged]
+    Begin with [diverged]:
     ");
 }
 
@@ -238,7 +240,7 @@ fn an_undecided_run() {
     assert_eq!((results.verdict, results.exit_code), (Verdict::Unknown, 3));
     insta::assert_snapshot!(plain(&results), @r"
     outage · seed 42 · 3 nodes (A B C) · 14.3 s
-    4 operations: 3 ok, 0 fail, 1 info; 0.3 a second of 200 asked
+    4 operations: 3 ok, 0 fail, 1 info (outcome unknown); 0.3 a second of 200 asked
     - 1 info at B: timeout after 1s
     Slower than asked: 2388 operations were never sent, because the clients were
       waiting for answers under kill B.
@@ -360,7 +362,7 @@ fn a_broken_run() {
     assert_eq!((results.verdict, results.exit_code), (Verdict::Unknown, 4));
     insta::assert_snapshot!(plain(&results), @r#"
     outage · seed 42 · 3 nodes (A B C) · 14.3 s
-    4 operations: 3 ok, 0 fail, 1 info; 0.3 a second of 0.3 asked
+    4 operations: 3 ok, 0 fail, 1 info (outcome unknown); 0.3 a second of 0.3 asked
     - 1 info at B: timeout after 1s
     The replicas agreed 812 ms after the heal
 
@@ -464,7 +466,9 @@ fn every_failing_run_fits_on_a_screen() {
                 verdict.contains(&first) && kinds.iter().any(|kind| results.why[0].contains(kind)),
                 "{text}"
             );
-            assert!(text.trim_end().ends_with("--seed 42"), "{text}");
+            let ending = Vec::from_iter(text.lines().skip_while(|line| !line.starts_with("INVALID ")));
+            assert!(ending.len() < 24 && ending[ending.len() - 1].starts_with("   next: open "), "{text}");
+            assert!(text.contains("--seed 42\n"), "{text}");
             let whole = table::render(&results, &Style::PLAIN, true);
             assert_eq!(whole.lines().count() > 50, text.contains("--verbose"), "{whole}");
             seen.insert(text.contains("write k3=118  "));

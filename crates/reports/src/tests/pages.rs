@@ -12,6 +12,32 @@ fn body(html: &str) -> String {
 }
 
 #[test]
+fn a_proof_about_clocks_has_the_message_that_brought_the_timestamp_and_no_later_write() {
+    let mut history = history();
+    let of =
+        |key: &str, ts, origin, op| Op { key: Some(key.into()), version: Some(version(ts, origin)), ..op };
+    let first = [
+        of("k1", 9, "p1", op(1, 2, "p1", "write", 50, 1_000)),
+        of("k1", 9, "p1", op(3, 1, "p2", "read", 50, 1_100)),
+        of("k3", 4, "p2", op(5, 1, "p2", "write", 51, 1_200)),
+    ];
+    history.ops.splice(..0, first);
+    let sent = r#"{"time":1010000000,"from":"p1","to":"p2","write":"50","message":"PUT k1 50 9"}"#;
+    history.sent = histories::history::sent::SentWrites::read(sent.as_bytes()).ok();
+    let (key, nodes) = (Some("k3".into()), vec!["p2".into()]);
+    let violation = Violation { kind: "lamport", key, nodes, ops: vec![3, 5], ..Violation::default() };
+    let mut results = diverged_runs();
+    results.checks[0].violations =
+        vec![crate::violation_row::row(&Run::new(&history), &violation, String::new())];
+    let (_, svg) =
+        page::pictures(&results, &RunFiles { history: Some(&history), ..RunFiles::default() }).remove(0);
+    for said in [">ts 9<", "PUT k1 50 9", ">✗ write 51 · ts 4 of p2<", ">client 1 at p2<", ">p1<"] {
+        assert!(svg.contains(said), "{said}: {svg}");
+    }
+    assert!(!svg.contains("write 118") && !svg.contains("holds"), "{svg}");
+}
+
+#[test]
 fn the_page_contains_the_results() {
     let html = page::render(&diverged_runs(), &RunFiles::default());
     let body = body(&html);

@@ -23,15 +23,15 @@ use story::Story;
 pub use text::in_text;
 
 /// Width of the drawing, in user units; scaled by the page.
-const WIDTH: f64 = 960.0;
+const WIDTH: f64 = 700.0;
 /// Where the lines start, unless their names need more space.
 const LEFT: f64 = 84.0;
 /// Space to the right of the last point in time,
 const RIGHT: f64 = 24.0;
 /// and if the nodes' final values are shown there.
-const RIGHT_WITH_VALUES: f64 = 200.0;
+const RIGHT_WITH_VALUES: f64 = 160.0;
 /// The most characters in a row of these values, which are bold.
-const HELD_LETTERS: usize = 19;
+const HELD_LETTERS: usize = 16;
 /// Height of a row of text.
 const TEXT_ROW: f64 = 14.0;
 /// Height of a fault's label.
@@ -102,6 +102,7 @@ fn wide(results: &Results, violation: &ViolationRow, story: &Story) -> String {
     for (op, label) in story.ops.iter().zip(&labels) {
         bar(&axis, op, label, &lanes, story, &mut out);
     }
+    order(story, &axis, &lanes, &mut out);
     for held in &story.held {
         final_value(held, &lanes, story, &mut out);
     }
@@ -115,6 +116,28 @@ fn wide(results: &Results, violation: &ViolationRow, story: &Story) -> String {
     }
     out.push_str("</svg>");
     out
+}
+
+/// Draws a line through a moment at which each operation can have taken effect, and a broken one on to the impossible operation.
+fn order(story: &Story, axis: &Axis, lanes: &Lanes, out: &mut String) {
+    const APART: f64 = 10.0;
+    let all = story.order.iter().chain(&story.impossible).filter(|_| !story.order.is_empty());
+    let ops: Vec<&ProofRow> = all.filter_map(|index| story.ops.iter().find(|op| op.op == *index)).collect();
+    let mut before: Option<(f64, f64)> = None;
+    for (place, op) in ops.iter().enumerate() {
+        let earliest = axis.at(op.invoked_ms).max(before.map_or(0.0, |(x, _)| x));
+        // The later operations need their moments before they end.
+        let latest =
+            ops[place..].iter().filter_map(|op| op.returned_ms).map(|ms| axis.at(ms)).fold(WIDTH, f64::min);
+        let (x, y) =
+            (earliest + APART.min((latest - earliest) / 2.0), lanes.y(&lane(op)).unwrap_or(lanes.floor));
+        let class = if story.impossible == Some(op.op) { "order broken" } else { "order" };
+        let _ = write!(out, "<g class=\"{class}\">");
+        if let Some((x1, y1)) = before.replace((x, y)) {
+            let _ = write!(out, "<line x1=\"{x1:.1}\" y1=\"{y1:.1}\" x2=\"{x:.1}\" y2=\"{y:.1}\"/>");
+        }
+        let _ = write!(out, "<circle cx=\"{x:.1}\" cy=\"{y:.1}\" r=\"3.5\"/></g>");
+    }
 }
 
 /// The label of an operation, above its line.

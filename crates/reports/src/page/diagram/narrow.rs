@@ -10,6 +10,7 @@ use crate::page::html::shaded;
 use crate::page::shown;
 use crate::results::{ProofRow, Results, ViolationRow};
 use crate::style::one_line;
+use crate::violations::client;
 use histories::history::Value;
 
 /// Width of the drawing: what a screen of 390 px leaves for it.
@@ -52,7 +53,7 @@ pub(super) fn draw(results: &Results, violation: &ViolationRow, story: &Story) -
     }
     for op in &story.ops {
         let text = match op.process {
-            Some(process) => format!("p{process}: {}", op_label(op, story)),
+            Some(process) => format!("{}: {}", client(process, op.node.as_deref()), op_label(op, story)),
             None => format!("{}: {}", lane(op), op_label(op, story)),
         };
         labels.extend(rows(op.invoked_ms, "op-name", x(&node_of(op)), &text));

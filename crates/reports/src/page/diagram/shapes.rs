@@ -9,7 +9,7 @@ use crate::page::axes::svg_start;
 use crate::page::html::{arrowhead, escape, shown};
 use crate::results::{HeldRow, ProofRow, ViolationRow};
 use crate::style::{clean, one_line};
-use crate::violations::version;
+use crate::violations::{client, version};
 use histories::history::Value;
 use loads::Effect;
 
@@ -48,7 +48,7 @@ pub(super) fn opening(class: &str, violation: &ViolationRow, (width, height): (f
 /// The name of an operation's line: its client, or the node that did it on its own.
 pub(super) fn lane(op: &ProofRow) -> String {
     match (op.process, &op.node) {
-        (Some(process), Some(node)) => format!("p{process} at {node}"),
+        (Some(process), Some(node)) => format!("{} at {node}", client(process, [&**node])),
         (Some(process), None) => format!("p{process}"),
         (None, Some(node)) => node.clone(),
         (None, None) => "?".to_owned(),
@@ -57,7 +57,7 @@ pub(super) fn lane(op: &ProofRow) -> String {
 
 /// What a node held in the end, in words.
 pub(super) fn holds(held: &HeldRow) -> String {
-    if held.answered { format!("holds {}", value(&held.value)) } else { "did not answer".to_owned() }
+    if held.answered { format!("holds {}", value(&held.value)) } else { "not shown".to_owned() }
 }
 
 /// Draws a message between the first two points; the third is for its label. Texts stay within `width`.
@@ -87,7 +87,9 @@ pub(super) fn arrow(
     );
     if story.is_named(message) {
         let refused = if message.is_refused { " refused" } else { "" };
-        let label = format!("{}{refused}", one_line(&clean(&message.label), CARRIED));
+        let carried =
+            story.timestamp_of(message).map_or_else(|| message.label.clone(), |ts| format!("ts {ts}"));
+        let label = format!("{}{refused}", one_line(&clean(&carried), CARRIED));
         let (x, label) = (x.min(width - room(&label)), escape(&label));
         let _ = write!(out, "<text class=\"carried\" x=\"{x:.1}\" y=\"{y:.1}\">{label}</text>");
     }
@@ -110,10 +112,19 @@ pub(super) fn arrow(
 
 pub(super) fn op_class(op: &ProofRow, story: &Story) -> String {
     let outcome = if matches!(&*op.outcome, "ok" | "fail") { &op.outcome } else { "info" };
-    format!("op {outcome}{}", story.class_of(&Value::from_json(&op.value).plain()))
+    let impossible = if story.impossible == Some(op.op) { " impossible" } else { "" };
+    format!("op {outcome}{}{impossible}", story.class_of(&Value::from_json(&op.value).plain()))
 }
 
 pub(super) fn op_label(op: &ProofRow, story: &Story) -> String {
+    match story.order.iter().position(|index| *index == op.op) {
+        Some(place) => format!("{}. {}", place + 1, in_words(op, story)),
+        None if story.impossible == Some(op.op) => format!("✗ {}", in_words(op, story)),
+        None => in_words(op, story),
+    }
+}
+
+fn in_words(op: &ProofRow, story: &Story) -> String {
     if op.is_transaction() {
         let outcome = if op.outcome == "ok" { String::new() } else { format!(" ({})", op.outcome) };
         return format!("T{}{outcome}", op.op);

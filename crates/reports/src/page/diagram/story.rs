@@ -2,7 +2,7 @@
 //! carried these from node to node.
 
 use crate::page::RunFiles;
-use crate::page::disputed::disputed;
+use crate::page::disputed::{disputed, final_state};
 use crate::page::messages::{Message, Messages};
 use crate::proof::proof_row;
 use crate::results::{HeldRow, ProofRow, ViolationRow};
@@ -27,6 +27,10 @@ pub(super) struct Story {
     pub never_sent: Vec<(String, String)>,
     /// The key of the violation, which labels need not repeat.
     pub key: Option<String>,
+    /// The operation that cannot be, given the others.
+    pub impossible: Option<u64>,
+    /// An order of the others that fits until then, if one is known.
+    pub order: Vec<u64>,
     /// Whether its times are the numbers of events.
     has_events: bool,
     /// The values that differ, each with its own colour.
@@ -54,7 +58,8 @@ impl Story {
             files.history.filter(|_| !files.is_imported()).map(|history| disputed(history, load, violation));
         let writes = writes.unwrap_or_default();
         // What the nodes held in the end is shown beside their lines.
-        let is_shown = |op: &&ProofRow| writes.is_empty() || violation.now.is_empty() || op.f != "snapshot";
+        let held = final_state(files.history, violation).to_vec();
+        let is_shown = |op: &&ProofRow| writes.is_empty() || held.is_empty() || op.f != "snapshot";
         let mut ops: Vec<ProofRow> = violation.proof.iter().filter(is_shown).take(MAX_OPS).cloned().collect();
         for write in &writes {
             if !ops.iter().any(|op| op.op == write.index) {
@@ -101,10 +106,14 @@ impl Story {
             arrows.extend(chosen.map(|message| Arrow::of_message(message, &files.messages)));
         }
         arrows.truncate(MAX_ARROWS);
-        let held = violation.now.clone();
         let values = writes.iter().map(|write| write.value.plain()).collect();
         let (key, has_events) = (violation.key.clone(), files.is_imported());
-        Story { ops, arrows, never_sent: never_sent(files, &writes, &held), held, key, has_events, values }
+        let (impossible, order) = match violation.order.split_last() {
+            Some((last, before)) => (Some(*last), before.to_vec()),
+            None => (contradicting(violation), Vec::new()),
+        };
+        let never_sent = never_sent(files, &writes, &held);
+        Story { ops, arrows, never_sent, impossible, order, held, key, has_events, values }
     }
 
     /// A time as the label of an axis, with so many digits of a second.
@@ -125,11 +134,29 @@ impl Story {
         !arrow.label.is_empty() && (arrow.is_refused || first.is_some_and(|first| std::ptr::eq(first, arrow)))
     }
 
+    /// The timestamp that an arrow brings, if the proof is about the one that a write got.
+    pub fn timestamp_of(&self, arrow: &Arrow) -> Option<&serde_json::Value> {
+        let mut writes = self.ops.iter().filter(|op| op.spec().writes());
+        writes.clone().find(|op| self.impossible == Some(op.op))?;
+        writes.find(|op| Value::from_json(&op.value).plain() == arrow.label)?.version.as_ref()?.get("ts")
+    }
+
     /// The class that colours a value; empty: it has no colour.
     pub fn class_of(&self, value: &str) -> String {
         let place = self.values.iter().position(|known| known == value).filter(|_| self.values.len() > 1);
         place.map_or_else(String::new, |place| format!(" v{place}"))
     }
+}
+
+/// The last answer of a proof, if it is of the one node that is to blame. In a cycle, and where nodes only disagree, no operation is
+/// more wrong than another.
+fn contradicting(violation: &ViolationRow) -> Option<u64> {
+    let ([blamed], []) = (&violation.nodes[..], &violation.cycle[..]) else { return None };
+    let end_ms = |op: &ProofRow| op.returned_ms.unwrap_or(op.invoked_ms);
+    let last = violation.proof.iter().max_by(|one, other| end_ms(one).total_cmp(&end_ms(other)))?;
+    // The mere acknowledgement of a write says nothing that could be wrong, and of two deliveries the first may be too early.
+    let tells = last.process.is_some() && (!last.spec().mutates() || last.version.is_some());
+    (last.outcome == "ok" && tells && last.node.as_ref() == Some(blamed)).then_some(last.op)
 }
 
 /// For each node the first of `writes` that it lacks, that others hold, and that was never sent to it.
@@ -177,7 +204,7 @@ impl Arrow {
 
     fn of_message(message: &Message, messages: &Messages) -> Self {
         let (from, to) = (messages.name(message.from).to_owned(), messages.name(message.to).to_owned());
-        let about = format!("{} bytes", message.bytes);
+        let about = message.about();
         let Message { sent_ms, received_ms, .. } = *message;
         let received_ms = received_ms.map(|ms| after(sent_ms, ms));
         Arrow { from, to, sent_ms, received_ms, label: String::new(), about, is_refused: false }

@@ -52,7 +52,9 @@ function choose(op) {
 
 /** Shows a moment that belongs to no operation. */
 function goTo(time) {
+  choose(-1);
   cursor = time;
+  scrollLogs(time);
   if (time < view.from || time > view.to) {
     const half = (view.to - view.from) / 2;
     show(time - half, time + half);
@@ -136,19 +138,25 @@ function act(name) {
   redraw();
 }
 
-/** Looks closely at the operations of a proof, with some of what was around them. */
-function showProof(violation) {
-  const places = [];
-  for (let at = 0; at < ops.n; at++) if (ops.proof[at] && violation.ops.includes(ops.index[at])) places.push(at);
-  if (!places.length) return;
-  // A filter that hides one of them would show half a proof.
-  if (places.some((place) => shown[lowerPlace(place)] !== place)) actions.clear();
-  const from = ops.begun[places[0]];
-  const to = places.reduce((latest, at) => Math.max(latest, ops.end[at] === Infinity ? ops.begun[at] : ops.end[at]), from);
-  const margin = Math.max(500, (to - from) * 0.1);
+/** Goes to the moment at which a violation came about, with some of what was around it. */
+function showProof(element) {
+  const moments = meta.violations[Number(element.dataset.violation)]?.moments_us;
+  document.querySelectorAll('.violation').forEach((other) => other.classList.toggle('chosen', other === element));
+  if (!moments?.length) return;
+  // A filter could hide half of the proof.
+  if (shown.length < ops.n) actions.clear();
+  const [from, to] = [Math.min(...moments), Math.max(...moments)];
+  const margin = Math.max(20000, (to - from) * 0.15);
   show(from - margin, to + margin);
-  choose(places[places.length - 1]);
-  timeline.scrollIntoView({ block: 'center' });
+  // The times of the page are cut to whole µs, and those of the results are rounded.
+  const then = shown.subarray(firstFrom(moments[0] - 1), firstFrom(moments[0] + 1));
+  if (then.length) choose(then.find((op) => ops.proof[op]) ?? then[0]);
+  else goTo(moments[0]);
+}
+
+function revealTimeline() {
+  showViewOf(timeline);
+  timeline.scrollIntoView({ block: 'nearest' });
   timeline.focus({ preventScroll: true });
 }
 
@@ -161,9 +169,17 @@ function addButtons() {
     return element;
   };
   document.querySelectorAll('details.violation').forEach((element) => {
-    const violation = meta.violations[Number(element.dataset.violation)];
-    if (!violation) return;
-    element.querySelector(':scope > .story').after(button('Show on the timeline', () => showProof(violation)));
+    element.querySelector('summary').addEventListener('click', () => element.open || showProof(element));
+    element.querySelector(':scope > .story').append(' ', button('Show on the timeline', () => {
+      showProof(element);
+      revealTimeline();
+    }));
+  });
+  document.querySelectorAll('a[href^="#problem-"]').forEach((link) => {
+    link.addEventListener('click', () => {
+      showViewOf(timeline);
+      showProof(document.querySelector(`${link.hash} .violation`));
+    });
   });
   document.querySelectorAll('[data-fault]').forEach((element) => {
     const fault = meta.faults[Number(element.dataset.fault)];
@@ -171,10 +187,8 @@ function addButtons() {
       const to = fault.to ?? whole.to;
       const margin = Math.max(1000, (to - fault.from) * 0.15);
       show(fault.from - margin, to + margin);
-      cursor = fault.from;
-      scrollLogs(fault.from);
-      timeline.scrollIntoView({ block: 'center' });
-      redraw();
+      goTo(fault.from);
+      revealTimeline();
     }));
   });
 }
@@ -192,6 +206,7 @@ function listen() {
   document.addEventListener('keydown', (event) => {
     if (event.key !== '/' || /^(INPUT|SELECT|TEXTAREA)$/.test(document.activeElement.tagName)) return;
     event.preventDefault();
+    showViewOf(form);
     form.elements.key.focus();
   });
   document.querySelectorAll('[data-act]').forEach((element) => {
@@ -256,11 +271,7 @@ function released(event) {
   else if (event.offsetX >= drawn.area.left) {
     const near = nearest(event.offsetX, event.offsetY);
     if (near >= 0) choose(near);
-    else {
-      cursor = timeAt(drawn.area, event.offsetX);
-      scrollLogs(cursor);
-      redraw();
-    }
+    else goTo(timeAt(drawn.area, event.offsetX));
   }
 }
 
@@ -273,9 +284,8 @@ function hover(event) {
 
 function placeTip(element, event, text) {
   element.textContent = text;
-  const room = event.target.clientWidth - element.offsetWidth;
-  element.style.left = Math.max(0, Math.min(room, event.offsetX + 12)) + 'px';
-  element.style.top = event.target.offsetTop + event.offsetY + 16 + 'px';
+  element.style.left = Math.max(0, Math.min(innerWidth - element.offsetWidth - 20, event.clientX + 12)) + 'px';
+  element.style.top = Math.min(innerHeight - element.offsetHeight, event.clientY + 16) + 'px';
 }
 
 /** On the overview a drag chooses the part that is shown, and a click moves it. */
@@ -324,8 +334,9 @@ function start() {
   addButtons();
   addSaving();
   readFilters();
+  goTo(meta.focus_us ?? meta.faults[0]?.from ?? ops.begun[0]);
+  if (meta.violations.length) showProof(document.querySelector('.violation'));
   drawAll();
-  if (meta.focus_us !== null) scrollLogs(meta.focus_us);
   const restyle = () => {
     readColours();
     drawAll();

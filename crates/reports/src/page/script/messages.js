@@ -1,7 +1,7 @@
 // The messages between nodes in the part of the run that is shown: arrows if they fit, otherwise how many were sent to each node.
 
 /* global meta, eachNumber, numbers, view, show, zoom, moment, span, count, ROW_NAMES, colours, prepare, placeOf, timeAt, fitted,
-   drawFaults, drawTimes, drawMoment, drawn, charts, scrollLogs, redraw, goTo, placeTip */
+   drawFaults, drawTimes, drawMoment, drawn, charts, chartRoom, redraw, goTo, placeTip */
 
 /** `null` if the run has none. */
 const messageChart = document.getElementById('messages');
@@ -18,7 +18,7 @@ const messages = (() => {
   // NaN: it was lost.
   eachNumber('message-took', (at, took) => (all.received[at] = took ? all.sent[at] + took - 1 : NaN));
   eachNumber('message-link', (at, link) => (all.link[at] = link));
-  return { ...all, bytes: numbers('message-bytes'), carried: numbers('message-carried') };
+  return { ...all, bytes: numbers('message-bytes'), carried: numbers('message-carried'), text: numbers('message-text') };
 })();
 
 /** The arrows that were drawn last, for the pointer: [message, x1, y1, x2, y2]. */
@@ -28,10 +28,11 @@ const senderOf = (message) => Math.floor(messages.link[message] / meta.messages.
 const receiverOf = (message) => messages.link[message] % meta.messages.nodes.length;
 const isLost = (message) => Number.isNaN(messages.received[message]);
 const carriedBy = (message) => meta.messages.carried[messages.carried[message] - 1] ?? '';
+const textOf = (message) => meta.messages.texts[messages.text[message] - 1] ?? `${count(messages.bytes[message])} bytes`;
 
 function drawMessages() {
   const { nodes } = meta.messages;
-  const rowHeight = Math.max(16, Math.min(64, Math.floor(320 / nodes.length)));
+  const rowHeight = Math.max(16, Math.min(64, Math.floor(chartRoom() / nodes.length)));
   const bottom = nodes.length * rowHeight;
   const area = prepare(messageChart, bottom + 22);
   const { context } = area;
@@ -63,13 +64,13 @@ function drawMessages() {
   document.getElementById('message-status').textContent =
     `${count(inside.length)} of ${count(messages.n)} messages from ${moment(view.from, width)} to ${moment(view.to, width)}, ` +
     `${count(inside.filter(isLost).length)} of them lost.` +
-    (fit ? '' : ' These are too many for arrows, so the bars count those sent to each node. Zoom in to see each.');
+    (fit ? '' : ' Bars count those sent to each node; zoom in for arrows.');
 }
 
 function drawArrows(area, inside, y) {
   const { context } = area;
   const starts = inside.map((message) => placeOf(area, messages.sent[message]));
-  /** Where the last label ends, by its height. */
+  /** Where the last label ends, by the space between two lines in which it is. */
   const taken = new Map();
   for (const message of inside) {
     const lost = isLost(message);
@@ -93,13 +94,13 @@ function drawArrows(area, inside, y) {
       for (const side of [-0.4, 0.4]) context.lineTo(x2 - 7 * Math.cos(angle + side), y2 - 7 * Math.sin(angle + side));
       context.fill();
     }
-    const [label, height] = [carriedBy(message), y1 + 8 * down];
+    const [label, height, space] = [carriedBy(message), y1 + 8 * down, senderOf(message) + down / 2];
     const end = x1 + context.measureText(label).width + 8;
     // Only where it covers neither another label nor the next arrow, and is not cut.
-    if (label && end <= area.right && x1 >= (taken.get(height) ?? area.left) && !starts.some((x) => x > x1 + 3 && x < end)) {
+    if (label && end <= area.right && x1 >= (taken.get(space) ?? area.left) && !starts.some((x) => x > x1 + 3 && x < end)) {
       context.textAlign = 'left';
       context.fillText(label, x1 + 4, height);
-      taken.set(height, end);
+      taken.set(space, end);
     }
     arrows.push([message, x1, y1, x2, y2]);
   }
@@ -136,7 +137,7 @@ function messageUnder(x, y) {
   const [from, to] = [senderOf(message), receiverOf(message)].map((node) => meta.messages.nodes[node]);
   const fate = isLost(message) ? 'lost' : `arrived after ${span(messages.received[message] - messages.sent[message])}`;
   const carried = carriedBy(message) ? `, with ${carriedBy(message)}` : '';
-  return `${from} to ${to} at ${moment(messages.sent[message], 1000)}: ${count(messages.bytes[message])} bytes${carried}; ${fate}`;
+  return `${from} to ${to} at ${moment(messages.sent[message], 1000)}: ${textOf(message)}${carried}; ${fate}`;
 }
 
 /** On the picture of messages a drag chooses the part that is shown, and a double click looks closer. */
@@ -154,7 +155,6 @@ function listenToMessages() {
     messageChart.setPointerCapture(event.pointerId);
     begun = { x: event.offsetX, time: time(event) };
     goTo(begun.time);
-    scrollLogs(begun.time);
   });
   messageChart.addEventListener('pointerup', (event) => {
     if (begun && Math.abs(event.offsetX - begun.x) >= 4) show(Math.min(begun.time, time(event)), Math.max(begun.time, time(event)));

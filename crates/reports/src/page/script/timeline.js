@@ -8,6 +8,9 @@ function columnWidth(area, number) {
   return Math.min(12, Math.max(2, Math.ceil(wanted)));
 }
 
+/** The height for the rows of a chart. On one screen, the style sheet gives them a share of it. */
+const chartRoom = () => innerHeight * Number(getComputedStyle(document.body).getPropertyValue('--chart-share')) || 320;
+
 const LOWEST_ROW = 20;
 const timeline = document.getElementById('timeline');
 const overview = document.getElementById('overview');
@@ -19,7 +22,7 @@ function drawTimeline() {
   const head = meta.faults.length ? 4 + FAULT_NAME * faultLines : 8;
   if (!rows.whole) arrange();
   const fits = Math.min(rows.names.length, MOST_ROWS);
-  const rowHeight = Math.max(LOWEST_ROW, Math.min(84, Math.floor(320 / Math.max(1, fits))));
+  const rowHeight = Math.max(LOWEST_ROW, Math.min(84, Math.floor(chartRoom() / Math.max(1, fits))));
   const height = head + Math.max(1, fits) * rowHeight + 22;
   const area = prepare(timeline, height);
   area.head = head;
@@ -195,7 +198,7 @@ function drawCounts(area, from, to) {
 
 /** The whole run in small, with the part that is shown. */
 function drawOverview() {
-  const height = 40;
+  const height = Math.min(40, Math.round(chartRoom() / 3));
   const area = prepare(overview, height);
   const wide = columnWidth(area, shown.length);
   const columns = Math.ceil((area.right - area.left) / wide);

@@ -85,7 +85,7 @@ function groupsBy(what) {
       const process = ops.process[at];
       let place = places.get(process);
       if (place === undefined) {
-        place = names.push(process ? 'p' + (process - 1) : 'no client') - 1;
+        place = names.push(process ? client(at) : 'no client') - 1;
         places.set(process, place);
       }
       of[at] = place;
@@ -222,6 +222,10 @@ function count(number) {
   return number.toLocaleString('en');
 }
 
+/** Clients are p1, p2 and so on, unless nodes are. */
+const CLIENT = meta.nodes.some((node) => /^p\d+$/i.test(node)) ? 'client ' : 'p';
+const client = (op) => CLIENT + (ops.process[op] - 1);
+
 /** `write k3 = 17` */
 function what(op) {
   const key = ops.key[op] ? ' ' + meta.keys[ops.key[op] - 1] : '';
@@ -245,7 +249,7 @@ function faultInWords(fault) {
 function details(op) {
   const node = ops.node[op] ? meta.nodes[ops.node[op] - 1] : '?';
   const told = [];
-  const asked = ops.process[op] ? 'p' + (ops.process[op] - 1) + (meta.events ? '' : ' at ' + node) : 'by ' + node + ' on its own';
+  const asked = ops.process[op] ? client(op) + (meta.events ? '' : ' at ' + node) : 'by ' + node + ' on its own';
   told.push(['operation', '#' + ops.index[op] + '  ' + what(op)]);
   told.push(['process', asked]);
   const outcome = { ok: 'ok', fail: 'fail: it certainly did not happen', info: 'info: outcome unknown' };

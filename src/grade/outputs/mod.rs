@@ -6,6 +6,7 @@
 //! for students (`submissions/NAME/feedback.md`, `gradescope/`) describes what one particular run found.
 
 mod classroom;
+mod common;
 mod csv;
 mod feedback;
 mod gradescope;

@@ -5,15 +5,18 @@ use std::path::Path;
 
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 
+use super::common::failures;
 use super::feedback::{UNSCORED, describe_result, word};
 use super::machine::missing_isolation;
-use super::table::failures;
 use crate::grade::journal::KnownResults;
 use crate::grade::record::{Mark, UnitId, UnitRecord};
 use crate::grade::rubric::Rubric;
 use crate::grade::score::{ClassScore, SubmissionScore, show};
 use reports::page::{STYLE, shown};
+use reports::style::one_line;
 
+/// With more, the grades would not begin on the first screen.
+const COMMON_ROWS: usize = 8;
 const ESCAPED_IN_LINKS: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'.').remove(b'_').remove(b'/');
 
 /// Sorts the table when a column header is clicked. The page is complete without it.
@@ -25,7 +28,7 @@ const SCRIPT: &str = "for (const head of document.querySelectorAll('th button'))
 
 /// Additional styles besides those of run reports.
 const MORE: &str = "th button { all: unset; cursor: pointer; font-weight: 600; } th button:focus-visible { outline: 2px solid var(--ok); }\n\
-.bar { background: var(--soft); border-radius: .3rem; } .bar i { display: block; height: .9rem; background: var(--bad); border-radius: .3rem; }\n\
+.bar { min-width: 8rem; background: var(--soft); border-radius: .3rem; } .bar i { display: block; height: .9rem; background: var(--bad); border-radius: .3rem; }\n\
 td.failed { color: var(--bad); } td.passed { color: var(--good); } td.review { color: var(--doubt); }\n\
 .runs { display: block; white-space: normal; } .runs a { white-space: nowrap; margin-right: .4rem; }\n\
 .runs .failed { color: var(--bad); } .runs .passed { color: var(--good); } .runs .undecided, .runs .invalid { color: var(--doubt); }\n";
@@ -68,15 +71,18 @@ fn worst(class: &ClassScore) -> String {
         return String::new();
     }
     let mut out = String::from(
-        "<h2>What most of the class fails</h2>\n<div class=\"wide\"><table>\n<thead><tr><th>check</th><th>submissions</th><th></th></tr></thead>\n<tbody>\n",
+        "<h2>What most of the class fails</h2>\n<div class=\"wide\"><table>\n<thead><tr><th>check</th><th>submissions</th><th>share</th><th>who</th></tr></thead>\n<tbody>\n",
     );
-    for (name, failing, all) in worst.iter().take(12) {
-        let share = 100.0 * *failing as f64 / (*all).max(1) as f64;
+    for common in worst.iter().take(COMMON_ROWS) {
+        let (failing, all) = (common.failing.len(), common.decided);
+        let share = 100.0 * failing as f64 / all.max(1) as f64;
         let _ = writeln!(
             out,
-            "<tr><td data-name=\"check\">{}</td><td data-name=\"submissions\">{failing} of {all}</td>\
-             <td data-name=\"share\"><div class=\"bar\"><i style=\"width:{share:.0}%\"></i></div></td></tr>",
-            shown(name)
+            "<tr><td data-name=\"check\" title=\"{}\">{}</td><td data-name=\"submissions\">{failing} of {all}</td>\
+             <td data-name=\"share\"><div class=\"bar\"><i style=\"width:{share:.0}%\"></i></div></td><td data-name=\"who\">{}</td></tr>",
+            shown(&common.names.join("\n")),
+            shown(&common.title()),
+            shown(&one_line(&common.failing.join(", "), 80)),
         );
     }
     out.push_str("</tbody>\n</table></div>\n");

@@ -1,11 +1,11 @@
 //! Formats the class for the terminal.
 
-use std::collections::BTreeMap;
 use std::fmt::Write as _;
 
+use super::common::{NOT_RUN, failures};
 use super::feedback::word;
 use crate::grade::rubric::Rubric;
-use crate::grade::score::{CheckScore, ClassScore, ItemScore, SubmissionScore, show};
+use crate::grade::score::{CheckScore, ClassScore, ItemScore, show};
 use reports::style::{Paint, Style, clean, one_line};
 
 /// One row per submission, followed by the checks that most submissions fail.
@@ -43,8 +43,8 @@ pub fn render(rubric: &Rubric, class: &ClassScore, style: &Style) -> String {
     let worst = failures(class);
     if !worst.is_empty() {
         out.push_str("\nWhat most of the class fails\n");
-        for (name, failing, all) in worst.iter().take(5) {
-            let _ = writeln!(out, "  {name}: {failing} of {all}");
+        for common in worst.iter().take(5) {
+            let _ = writeln!(out, "  {}: {} of {}", common.title(), common.failing.len(), common.decided);
         }
     }
     out + &remarks(class)
@@ -90,46 +90,4 @@ pub(super) fn remarks(class: &ClassScore) -> String {
         ("? somebody has to look", review),
     ];
     parts.map(|(title, lines)| if lines.is_empty() { lines } else { format!("\n{title}\n{lines}") }).concat()
-}
-
-/// Shown in place of the check's name if a submission did not run.
-const NOT_RUN: &str = "does not run";
-
-/// (`item: check`, number of submissions that failed it, number for which it was decided), most failures first, without
-/// checks that nobody failed. A submission that did not run is counted once for that, not for each check.
-pub(super) fn failures(class: &ClassScore) -> Vec<(String, usize, usize)> {
-    let Some(first) = class.submissions.first() else { return Vec::new() };
-    let mut found = Vec::new();
-    let idle_in =
-        |item: &ItemScore| item.checks.iter().all(|check| check.never_ran() && check.breakdowns.is_empty());
-    let (idle, running): (Vec<&SubmissionScore>, Vec<&SubmissionScore>) =
-        class.submissions.iter().partition(|scored| scored.items.iter().all(idle_in));
-    if !idle.is_empty() {
-        found.push((NOT_RUN.to_owned(), idle.len(), class.submissions.len()));
-    }
-    let mut broken: BTreeMap<&str, usize> = BTreeMap::new();
-    for scored in &running {
-        let checks = scored.items.iter().flat_map(|item| &item.checks);
-        for breakdown in histories::sorted(checks.flat_map(|check| &check.breakdowns)) {
-            *broken.entry(breakdown.words()).or_default() += 1;
-        }
-    }
-    found.extend(broken.into_iter().map(|(words, count)| (words.to_owned(), count, running.len())));
-    for (at, item) in first.items.iter().enumerate() {
-        let idle = running.iter().filter(|scored| idle_in(&scored.items[at])).count();
-        if idle > 0 {
-            found.push((format!("{}: {NOT_RUN}", item.name), idle, running.len()));
-        }
-        for (place, check) in item.checks.iter().enumerate() {
-            let scores = running.iter().map(|scored| &scored.items[at].checks[place]);
-            let decided: Vec<_> =
-                scores.filter(|score| score.points.is_some() && !score.never_ran()).collect();
-            let failing = decided.iter().filter(|score| score.found_something()).count();
-            if failing > 0 {
-                found.push((format!("{}: {}", item.name, check.check), failing, decided.len()));
-            }
-        }
-    }
-    found.sort_by(|one, other| other.1.cmp(&one.1).then_with(|| one.0.cmp(&other.0)));
-    found
 }

@@ -102,7 +102,7 @@ pub(super) const KEYS: &[Key] = &[
     ),
     key(
         "chaos",
-        "a schedule of random faults, drawn from the seed, in addition to those at fixed times; `harness \
+        "a schedule of faults chosen at random by the seed, in addition to those at fixed times; `harness \
          validate --schedule --seed N` prints it",
         || table_schema(chaos::KEYS, &[]),
     ),

@@ -54,7 +54,7 @@ impl Subject {
         let kinds: Vec<&str> = kinds.iter().map(|kind| kind.name).collect();
         if kinds.is_empty() {
             return Err(
-                "none of the workload's faults can be drawn; name some in `faults` of [chaos], or add [commands]".to_owned()
+                "none of the workload's faults can be chosen at random; name some in `faults` of [chaos], or add [commands]".to_owned()
             );
         }
         let longest = show_duration(Duration::from_millis(*longest_ms));

@@ -229,7 +229,7 @@ impl Summary {
         lines.extend(self.open().map(|why| format!("open     {why}")));
         let moments: Vec<String> =
             moments.iter().map(|(moment, (hit, asked))| format!("{moment} {hit} of {asked}")).collect();
-        lines.extend((!moments.is_empty()).then(|| format!("moments  {}", moments.join(", "))));
+        lines.extend((!moments.is_empty()).then(|| format!("triggers {}", moments.join(", "))));
         let covered = assertions.iter().map(|(message, runs)| (message.as_str(), *runs > 0));
         lines.extend(coverage(covered).map(|sentence| format!("coverage {sentence}")));
         lines.push(match &self.crashes {

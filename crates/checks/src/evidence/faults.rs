@@ -83,7 +83,7 @@ fn sentence(first: &Fault, why: Untested, more: usize) -> String {
         Untested::NoLoad => "a longer fault, or a higher rate of operations, brings some",
         Untested::Shared => "give each node a volume of its own",
         Untested::Unwritten => {
-            "data in `shared` folders, or beyond the first 4 MiB of a mapping, is not seen"
+            "data in `shared` folders, or beyond the first 32 MiB of a mapping, is not seen"
         }
     };
     let (label, at_s) = (&first.label, (first.began_ns / 1_000_000) as f64 / 1e3);

@@ -73,7 +73,7 @@ pub const KEYS: &[Key] = &[
     ),
     key(
         "every",
-        "the mean time between the starts of two faults; each gap is drawn from 0.5 to 1.5 times this, and \
+        "the mean time between the starts of two faults; each gap is chosen at random from 0.5 to 1.5 times this, and \
          faults may overlap",
         duration_schema,
     )
@@ -86,12 +86,12 @@ pub const KEYS: &[Key] = &[
     .or(r#"["300ms", "2s"]"#),
     key(
         "targets",
-        "which nodes a fault hits: a target, or a list of nodes and words from which one is drawn each time. \
+        "which nodes a fault hits: a target, or a list of nodes and words from which one is chosen at random each time. \
          Kills and pauses leave a majority running, unless `majority`, `all` or `followers` is among them",
         Target::schema,
     )
     .or("one"),
-    key("quiet", "the last part of the load, which has no drawn faults", duration_schema).or("1s"),
+    key("quiet", "the last part of the load, which has no random faults", duration_schema).or("1s"),
 ];
 
 /// The keys of a `[[chaos.fault]]` beside its kind.

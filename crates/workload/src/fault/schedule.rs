@@ -45,12 +45,12 @@ const COMMON: &[Key] = &[
     key("for", "how long it lasts (default: until the heal at the end of the load)", duration_schema),
     key(
         "every",
-        "the period with which it repeats until the end of the load; targets are drawn anew",
+        "the period with which it repeats until the end of the load; targets are chosen anew",
         duration_schema,
     ),
     key(
         "when",
-        "the moment for which it waits from `at` on. writing: a write is under way at its target, or 1s has passed; \
+        "the trigger for which it waits from `at` on. writing: a write is under way at its target, or 1s has passed; \
          acknowledged: its target has acknowledged a write; carried: a write has passed exactly one link; electing: a \
          node stands for election; elected: a node has begun to lead",
         || json!({ "enum": When::WORDS }),
@@ -68,7 +68,7 @@ const COMMON: &[Key] = &[
     ),
     key(
         "draws",
-        "fixes what is drawn for it, such as one of the followers, whatever the seed and the time; `harness validate \
+        "fixes what is chosen at random for it, such as one of the followers, whatever the seed and the time; `harness validate \
          --expand` writes it",
         || json!({ "type": "string", "pattern": "^[0-9a-fA-F]{32}$" }),
     ),
@@ -202,7 +202,7 @@ pub(super) fn has_its_roles(fault: &dyn Fault, when: When, field: &Field<'_>, no
         draw.resolved.iter().filter_map(|role| Some((role.word, Role::from_name(role.word)?.moment()?)));
     let Some((role, moment)) = needed.find(|(_, moment)| *moment != when) else { return true };
     let expected = format!("expected when = {:?} beside it", moment.word().unwrap_or_default());
-    field.fail(format!("aims at the {role}, which only one moment has"), expected);
+    field.fail(format!("aims at the {role}, which only one trigger has"), expected);
     false
 }
 

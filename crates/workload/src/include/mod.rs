@@ -131,7 +131,7 @@ impl Reader<'_> {
             None => {
                 let parts =
                     built_in::FILES.iter().map(|(name, _)| *name).filter(|name| name.starts_with(PARTS));
-                let expected = "expected a path that ends in .toml, or a name from `harness list`";
+                let expected = "expected a path that ends in .toml, or a name from `harness list --all`";
                 return item.refuse(
                     format!("is {name:?}, which is not built in"),
                     did_you_mean(name, parts, expected),

@@ -25,7 +25,7 @@ pub(super) const KEYS: &[Key] = &[
 const OF_ONE: &[Key] = &[
     key(
         "input",
-        "how its input is drawn: `\"unique\"`, `\"key\"`, `\"none\"`, `{ between = [1, 9] }`, `{ one-of = [\"a\", \"b\"] }`, `{ constant = 5 }`, \
+        "how its input is chosen: `\"unique\"`, `\"key\"`, `\"none\"`, `{ between = [1, 9] }`, `{ one-of = [\"a\", \"b\"] }`, `{ constant = 5 }`, \
          `{ input-of = \"NAME\" }`, `{ output-of = \"NAME\" }`, or a table or list of these (default unique; none if it is `read-only`)",
         || json!({ "anyOf": [{ "enum": WORDS }, { "type": "object", "minProperties": 1 }, { "type": "array", "minItems": 1 }] }),
     ),
@@ -179,7 +179,7 @@ fn one_way<'a>(way: &str, field: &Field<'a>, sources: &mut Vec<Source<'a>>) -> O
         }
     };
     if drawn.is_none() {
-        field.fail("cannot be drawn from", format!("expected {expected}"));
+        field.fail("cannot be chosen from", format!("expected {expected}"));
     }
     drawn
 }
@@ -194,7 +194,8 @@ fn check_source(declared: &Declaration, taker: &str, (draw, field): &Source<'_>)
     };
     let takes_inputs = source.input.parts().any(|part| matches!(part, Draw::InputOf(_)));
     if declared.setup.iter().any(|name| name == taker) {
-        let title = "is in an operation of `load.setup`, whose inputs are drawn before anything is performed";
+        let title =
+            "is in an operation of `load.setup`, whose inputs are chosen before anything is performed";
         field.fail(title, "expected another input");
     } else if matches!(draw, Draw::InputOf(_)) && source.input == Draw::None {
         field.fail(format!("is {name:?}, which has no input"), "expected `output-of`, or another operation");

@@ -78,7 +78,7 @@ pub(crate) static KEYS: LazyLock<Vec<Key>> = LazyLock::new(|| {
     ),
     key(
         "zipf",
-        "how unevenly keys are drawn: the n-th in proportion to 1 / n to this power. With 0 all are alike; about 1 is \
+        "how unevenly keys are chosen: the n-th in proportion to 1 / n to this power. With 0 all are alike; about 1 is \
          usual for hot keys (default 0)",
         || json!({ "type": "number", "minimum": 0, "maximum": MAX_ZIPF }),
     ),

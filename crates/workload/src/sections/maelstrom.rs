@@ -35,8 +35,12 @@ pub(crate) const KEYS: &[Key] = &[
         duration_schema,
     )
     .or("0s"),
-    key("latency-dist", "how that time is drawn for each message", || json!({ "enum": Distribution::NAMES }))
-        .or("constant"),
+    key(
+        "latency-dist",
+        "how that time is chosen for each message",
+        || json!({ "enum": Distribution::NAMES }),
+    )
+    .or("constant"),
     key(
         "log",
         "when each message is written to `messages.log` in the run's folder (default: never)",

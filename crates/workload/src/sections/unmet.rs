@@ -126,7 +126,7 @@ fn faults<'a>(top: &Section<'a>, workload: &Workload) -> Vec<Part<'a>> {
             let is_carried =
                 matches!(&field.node.val, Val::Text(word) if When::from_word(word) == Some(When::Carried));
             if entry.key == "when" && is_carried && !is_optional {
-                return Some(Part::new(field, &[Messages], "expected another moment"));
+                return Some(Part::new(field, &[Messages], "expected another trigger"));
             }
             Some(match kinds::find(&entry.key)?.needs {
                 // Such commands compact or move all data, and the user has not chosen them.

@@ -43,7 +43,7 @@ const KEYS: &[Key] = &[
     ),
     key(
         "truncate",
-        "instead of `flip`: how much is cut off its end, such as \"100B\"; true: a drawn part",
+        "instead of `flip`: how much is cut off its end, such as \"100B\"; true: a random part",
         || json!({ "anyOf": [{ "const": true }, { "type": "string", "minLength": 1 }] }),
     ),
 ];

@@ -33,7 +33,7 @@ fn number_schema() -> serde_json::Value {
 
 const KEYS: &[Key] = &[
     key("node", "the nodes that lose their power", Target::schema),
-    key("torn", "whether a part of what was not synced survives, in sectors drawn by the seed", truth_schema),
+    key("torn", "whether a part of what was not synced survives, in sectors chosen at random", truth_schema),
     key(
         "at-sync",
         "the fault waits, and strikes just before this sync of one of the nodes, counted from `at`",

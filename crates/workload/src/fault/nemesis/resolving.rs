@@ -55,7 +55,7 @@ impl<W: World> Nemesis<W> {
             return self.wait(fault, ("its target acknowledged no write".to_owned(), true), MOMENT_POLL, now);
         }
         if let Some(meant) = effect.label.strip_suffix(')').filter(|_| drawn) {
-            effect.label = format!("{meant}, drawn: no node tells whether it leads)");
+            effect.label = format!("{meant}, chosen at random: no node tells whether it leads)");
         }
         if let Some((node, what)) = seen {
             effect.label += &format!(": {node} {what}");
@@ -143,7 +143,7 @@ impl<W: World> Nemesis<W> {
         let why = if why.is_empty() {
             format!("no write was under way in the {waited_s:.1} s until the heal")
         } else if lacks_moment {
-            format!("its moment did not come in {waited_s:.1} s: {why}")
+            format!("its trigger did not come in {waited_s:.1} s: {why}")
         } else {
             format!("there was nobody to aim at for {waited_s:.1} s: {why}")
         };

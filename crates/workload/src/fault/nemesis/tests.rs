@@ -564,7 +564,7 @@ fn a_leader_is_drawn_if_nodes_do_not_report_one() {
         begun(&world).remove(0)
     };
     let (leader, followers) = (drawn("kill", Role::Leader), drawn("pause", Role::Followers));
-    assert!(leader.ends_with(", drawn: no node tells whether it leads)"), "{leader}");
+    assert!(leader.ends_with(", chosen at random: no node tells whether it leads)"), "{leader}");
     assert_eq!(followers.matches('"').count(), 4, "two of three nodes: {followers}");
 }
 

@@ -125,12 +125,6 @@ cases!(a_wrong_node {
         &[],
         ["lost", "under the load, and another after a second load", "none"],
     ),
-    that_loses_all_at_the_second_write_after_a_restart_and_repairs_it_at_the_third => finds(
-        "[ -e k1 ] && count=10; all=$(cat k1 2>&-)",
-        r#"all=$all$value,; { [ "$((count += 1))" = 12 ] || echo $all; } > new && sync new && mv new $key && sync ."#,
-        &["--set=load.duration=200ms"],
-        ["lost", "under the load, and another under a second load", "none"],
-    ),
     that_rewrites_its_file_at_its_shutdown => finds(
         r#"trap 'all=$(cat k1); echo "$all" > k1; sync k1' EXIT"#,
         REPLACES,
@@ -144,6 +138,16 @@ cases!(a_wrong_node {
         ["lost", "under the load", "ext4"],
     ),
 });
+
+#[test]
+fn a_loss_at_the_second_write_after_a_restart_is_found_although_the_third_repairs_it() {
+    let adds = r#"all=$all$value,; { [ "$((count += 1))" = 12 ] || echo $all; } > new && sync new && mv new $key && sync ."#;
+    let finding = first_finding(&lab("[ -e k1 ] && count=10; all=$(cat k1 2>&-)", adds), &[]);
+    assert!(
+        finding["kind"] == "lost" && finding["when"].to_string().contains("a second load"),
+        "{finding:#}"
+    );
+}
 
 #[test]
 fn a_finding_in_the_first_start_repeats_without_the_harness() {

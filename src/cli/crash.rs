@@ -28,7 +28,7 @@ use workload::{Command, Overrides, Workload};
 pub(super) static CRASH: Command =
     Command { name: "crash", needs: &[Capability::Tracer, Capability::Folders] };
 
-/// Try every crash point of a storage engine or a command, with the states that a power loss can leave there
+/// Try every crash point of a storage engine or a command
 #[derive(Args, Clone, Debug)]
 pub struct CrashArgs {
     /// A file, or a name from `harness list`. Its own faults are ignored

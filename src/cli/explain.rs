@@ -8,7 +8,7 @@ use checks::{Check, list};
 use config::did_you_mean;
 use reports::style::{Paint, Style, one_line};
 
-/// Show what a kind of violation means, with an example and its usual causes
+/// Show what a kind of violation means, and its usual causes
 #[derive(clap::Args, Debug)]
 pub struct ExplainArgs {
     /// A kind of violation, such as diverged, or a check, such as convergence [default: list all kinds]

@@ -23,7 +23,7 @@ use reports::results::json_text;
 use reports::style::clean;
 use workload::{Workload, title};
 
-/// Try aimed schedules of faults until something breaks, and shrink it
+/// Try aimed faults until something breaks, and shrink that run
 #[derive(Args, Clone, Debug)]
 pub struct HuntArgs {
     /// A file, or a name from `harness list`. Its faults say which kinds are tried
@@ -44,7 +44,7 @@ pub struct HuntArgs {
     /// Stop after the first violation
     #[arg(long)]
     fail_fast: bool,
-    /// Draw schedules as [chaos] does, without aiming
+    /// Choose schedules at random as [chaos] does, without aiming
     #[arg(long)]
     random: bool,
     /// The number of parallel runs [default: as many as the load of the machine allows]

@@ -23,7 +23,7 @@ use workload::{Command, Overrides, Workload};
 
 pub(super) static LAB: Command = Command { name: "lab", needs: &[Capability::Processes] };
 
-/// Run a cluster and control it in the browser: kill nodes, cut links, send requests, check what happened
+/// Run a cluster, and kill its nodes or cut its links in a browser
 #[derive(Args, Clone, Debug)]
 pub struct LabArgs {
     /// A workload: a file, or a name from `harness list`. Its faults are left out

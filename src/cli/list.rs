@@ -9,12 +9,50 @@ use reports::style::{Style, one_line};
 /// Show the workloads, protocols and rubrics that are built in
 #[derive(clap::Args, Debug)]
 pub struct ListArgs {
-    /// Show only the names that begin like this, such as lab2
+    /// Describe all whose names begin like this, such as lab2 [default: show the suites]
     #[arg(value_name = "PREFIX")]
     prefix: Option<String>,
+    /// Describe all of them
+    #[arg(long)]
+    all: bool,
+}
+
+/// The folders of workloads that are not named after the real system that they test.
+const SUITES: [(&str, &str); 8] = [
+    ("lab2", "an assignment: a key-value store with Lamport clocks"),
+    ("quorum", "a store with a leader; the assignment is quorum/lab"),
+    ("broadcast", "a chat in one order; the assignment is broadcast/lab"),
+    ("pubsub", "a replicated log; the assignment is pubsub/lab"),
+    ("maelstrom", "programs for Maelstrom and Gossip Glomers"),
+    ("jepsen", "Jepsen's suite for etcd"),
+    ("known", "published bugs of real systems"),
+    ("found", "bugs of real systems that the harness found"),
+];
+
+fn suites(style: &Style) -> String {
+    let names = Vec::from_iter(built_in::workloads().map(|(name, _)| name));
+    let folders = Vec::from_iter(names.iter().filter_map(|name| Some(name.split_once('/')?.0)));
+    let count = |suite| folders.iter().filter(|folder| **folder == suite).count().to_string();
+    let rows = SUITES.map(|(suite, about)| vec![suite.to_owned(), count(suite), about.to_owned()]);
+    let systems = folders.iter().copied().filter(|folder| SUITES.iter().all(|(suite, _)| suite != folder));
+    let single = Vec::from_iter(names.iter().copied().filter(|name| !name.contains('/')));
+    [
+        style.wrap(&format!("Short workloads for the bundled store: {}", single.join(", ")), 2),
+        style.table(&["suite", "workloads", "about"], &rows, |_, _| None),
+        style.wrap(&format!("Suites for real systems: {}", histories::sorted(systems).join(", ")), 2),
+        style.advice("To run a workload", "harness run outage")
+            + &style.advice("To see the workloads of a suite", "harness list lab2")
+            + &style.advice("To see all, with parts, protocols and rubrics", "harness list --all"),
+    ]
+    .join("\n\n")
 }
 
 pub fn main(args: &ListArgs) -> Exit {
+    let style = Style::stdout();
+    if args.prefix.is_none() && !args.all {
+        print(&suites(&style));
+        return Ok(EXIT_VALID);
+    }
     let prefix = args.prefix.as_deref().unwrap_or_default();
     let mut workloads: Vec<_> = built_in::workloads().collect();
     // Keeps the files of a folder together, also where it has a folder in it.
@@ -33,7 +71,6 @@ pub fn main(args: &ListArgs) -> Exit {
         ("protocol", built_in::within(PROTOCOLS).collect(), "`--protocol NAME` uses one."),
         ("rubric", built_in::within(RUBRICS).collect(), "`harness grade DIR --rubric NAME` uses one."),
     ];
-    let style = Style::stdout();
     let mut parts = Vec::new();
     for (kind, files, usage) in kinds {
         let asked = files.into_iter().filter(|(name, _)| name.starts_with(prefix));
@@ -48,7 +85,7 @@ pub fn main(args: &ListArgs) -> Exit {
     }
     if parts.is_empty() {
         return Err(usage(format!(
-            "no built-in name begins with `{}`; `harness list` shows all",
+            "no built-in name begins with `{}`; `harness list --all` shows all",
             one_line(prefix, 80)
         )));
     }

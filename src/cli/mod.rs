@@ -8,6 +8,7 @@ mod crash;
 mod exit;
 mod explain;
 mod grade;
+mod help;
 mod hunt;
 mod init;
 mod isolation;
@@ -43,9 +44,9 @@ pub use reports::verdict::{
     EXIT_BROKEN, EXIT_INTERRUPTED, EXIT_INVALID, EXIT_UNKNOWN, EXIT_USAGE, EXIT_VALID,
 };
 
-/// Test whether a distributed system keeps its guarantees when machines crash, hang or lose their connections.
+/// Test whether a distributed system keeps its guarantees under faults
 #[derive(Parser, Debug)]
-#[command(name = "harness", version = env!("HARNESS_VERSION"), about, max_term_width = 100)]
+#[command(name = "harness", version = env!("HARNESS_VERSION"), max_term_width = 100)]
 pub struct Cli {
     #[command(subcommand)]
     command: Command,
@@ -60,7 +61,7 @@ enum Command {
     Init(init::InitArgs),
     /// Check recorded histories offline
     Check(check::CheckArgs),
-    /// Write a history in another format: EDN for Jepsen, Knossos and Elle, or JSON lines
+    /// Write a history as EDN for Jepsen and Elle, or as JSON lines
     Convert(convert::Args),
     Grade(grade::GradeArgs),
     Maelstrom(maelstrom::MaelstromArgs),
@@ -101,7 +102,7 @@ enum Command {
 }
 
 fn command() -> clap::Command {
-    needs::hide_refused(Cli::command())
+    help::grouped(needs::hide_refused(Cli::command()))
 }
 
 /// Parses and runs the command line `words`, of which the first is the name of the program.
@@ -179,33 +180,4 @@ fn end(exit: exit::Exit) -> ExitCode {
 }
 
 #[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn the_help_says_what_each_command_does_in_the_imperative() {
-        const VERBS: [&str; 13] = [
-            "Check",
-            "Delete",
-            "Follow",
-            "Grade",
-            "Print",
-            "Read",
-            "Run",
-            "Send",
-            "Show",
-            "Supervise",
-            "Test",
-            "Try",
-            "Write",
-        ];
-        fn others(command: &clap::Command) -> Vec<String> {
-            let about = command.get_about().map(ToString::to_string).unwrap_or_default();
-            let is_imperative = about.split(' ').next().is_some_and(|verb| VERBS.contains(&verb));
-            let own = (!is_imperative).then(|| format!("{}: {about}", command.get_name()));
-            own.into_iter().chain(command.get_subcommands().flat_map(others)).collect()
-        }
-        let found: Vec<String> = Cli::command().get_subcommands().flat_map(others).collect();
-        assert_eq!(found, [""; 0]);
-    }
-}
+mod tests;

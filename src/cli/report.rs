@@ -19,7 +19,7 @@ use reports::results::{ReadError, Results, Versions};
 use reports::style::{Style, clean, one_line};
 use reports::{junit, markdown, table};
 
-/// Show a finished run as tables, Markdown, JUnit XML, an HTML page or pictures, or any history as a page
+/// Show a run or a history as text, a page, pictures or JUnit XML
 #[derive(Args, Clone, Debug)]
 #[command(after_help = "\
 A history is judged as `harness check` judges it, with the same options. With one of these, a run's history is judged again too.

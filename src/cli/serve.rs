@@ -10,7 +10,7 @@ use super::isolation::interrupt;
 use super::{EXIT_BROKEN, EXIT_USAGE, EXIT_VALID, listen};
 use crate::serve::{self, Root};
 
-/// Show the runs, hunts and gradings of a folder in the browser, with their pages and files
+/// Show the runs, hunts and gradings of a folder in a browser
 #[derive(Args, Clone, Debug)]
 pub struct ServeArgs {
     /// The folder with the results. Nothing outside it is served

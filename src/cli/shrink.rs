@@ -32,7 +32,7 @@ use workload::Overrides;
 /// The most faults that are listed one by one.
 const LISTED: usize = 10;
 
-/// Run a failed run again with less, to find the faults that its violation needs
+/// Run a failed run again with less, to find the faults it needs
 #[derive(Args, Clone, Debug)]
 pub struct ShrinkArgs {
     /// The folder of a run that was invalid, such as results/chaos/latest

@@ -18,7 +18,7 @@ use checks::Capability;
 use reports::style::{Paint, Style, one_line};
 use workload::{Overrides, Workload};
 
-/// Try a program: start it, perform one of each operation, and report what prevents a run
+/// Try one of each operation, and report what prevents a run
 ///
 /// Exit codes: 0 it can be run, 1 it cannot; the first line says why.
 #[derive(Args, Clone, Debug)]

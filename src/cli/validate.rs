@@ -18,7 +18,7 @@ use reports::style::clean;
 use workload::fault::schedule::MAX_SCHEDULED;
 use workload::{Cells, Overrides, PlainWorkload, Workload};
 
-/// Check workload files, protocol files and rubrics, without starting a node
+/// Check workloads, protocols and rubrics without starting a node
 ///
 /// An image that a workload names is built or pulled if need be, as its command and ports are part of the workload. That is said first.
 #[derive(Args, Debug)]

@@ -249,8 +249,8 @@ cases! {
     #[ignore = "slow tier: needs python3"]
     every_command_works {
         readme => works("README.md"),
+        running_md => works("docs/guides/running-tests.md"),
         simulation_md => works("docs/guides/simulated-time.md"),
-        lab_md => works("docs/tutorials/first-lab.md"),
         try_md => works("docs/guides/first-try.md"),
         live_md => works("docs/guides/live-cluster.md"),
         report_md => works("docs/guides/reading-reports.md"),
@@ -276,7 +276,11 @@ fn every_guide_has_a_test() {
     let guides = summary.split_once("# Guides").unwrap().1.split("# Reference").next().unwrap().lines();
     let guides: Vec<_> = guides.filter_map(|line| line.rsplit_once('(')?.1.strip_suffix(')')).collect();
     assert!(!guides.is_empty(), "{summary}");
-    for guide in guides {
+    // Their commands need the reader's hosts, images or programs. `src/cli/tests.rs` parses them, and the tests of each feature run their like.
+    let elsewhere = "client-programs grpc compose ssh-hosts running-cluster groups-and-upgrades director own-checkers assertions";
+    for guide in
+        guides.iter().filter(|it| !elsewhere.split(' ').any(|name| **it == format!("guides/{name}.md")))
+    {
         assert!(
             include_str!("guides.rs").contains(&format!("works(\"docs/{guide}\")")),
             "{guide} has no test"

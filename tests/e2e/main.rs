@@ -68,4 +68,5 @@ mod simulated;
 mod starters;
 mod support;
 mod systems;
+mod tutorials;
 mod watches;

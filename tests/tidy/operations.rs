@@ -25,7 +25,8 @@ const MAY_SPELL: [&str; 11] = [
 ];
 
 /// Places where such a word means something else.
-const OTHER_MEANINGS: [(&str, &str, &str); 16] = [
+const OTHER_MEANINGS: [(&str, &str, &str); 17] = [
+    ("src/cli/list.rs", "broadcast", "a folder of workloads"),
     ("crates/tracer/", "write", "a system call"),
     ("crates/tracer/", "open", "a system call"),
     ("src/search/crash/calls.rs", "open", "a system call"),

@@ -133,7 +133,12 @@ fn a_rubric_may_name_built_in_workloads() {
 #[test]
 fn the_list_has_every_name() {
     let folder = tempfile::tempdir().unwrap();
-    let (code, list, _) = run(folder.path(), "list");
+    let suites = run(folder.path(), "list").1;
+    assert!(suites.lines().count() <= 24, "{suites}");
+    for (name, _) in built_in::workloads() {
+        assert!(suites.contains(name.split('/').next().unwrap()), "{name}");
+    }
+    let (code, list, _) = run(folder.path(), "list --all");
     assert_eq!(code, 0);
     for (name, _) in built_in::FILES {
         let name = name.trim_start_matches(built_in::PROTOCOLS).trim_start_matches(built_in::RUBRICS);

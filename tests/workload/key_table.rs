@@ -90,6 +90,14 @@ fn is_required(table: &Json, name: &str) -> bool {
 fn row(table: &Json, prefix: &str, name: &str) -> String {
     let key = &table["properties"][name];
     let (meaning, default) = described(key);
+    // Their descriptions go through all kinds of load, which is too much for a cell.
+    let meaning = match (prefix, name) {
+        ("", "kind") => "which [kind of load](loads.md) the clients send",
+        ("", "mix") => {
+            "the operations and their relative weights; each [kind of load](loads.md) has its own, and a default"
+        }
+        _ => meaning,
+    };
     let default = if is_required(table, name) { "required" } else { default };
     format!("| `{prefix}{name}` | {} | {default} | {} |\n", values(key), meaning.replace('|', "\\|"))
 }

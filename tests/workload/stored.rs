@@ -229,12 +229,14 @@ fn resumed(folder: &str, files: &[&str], words: &str) -> (tempfile::TempDir, Jso
 }
 
 /// A new version number grades anew on purpose, and then this test needs a grading of that version.
+/// To go on with it would grade the class anew, since one version must judge all; `src/grade/class/tests.rs` has that.
 #[test]
-fn a_grading_resumes_with_the_same_grades_and_without_a_run() {
+fn a_grading_gives_the_same_grades_without_a_run() {
     let (folder, journal, grades) = ("05c0c654/grading", "out/grading.jsonl", "out/grades.json");
     let files = ["rubric.toml", "short.toml", "class/ann/node.sh", "class/bob/node.sh", "out/rubric.toml"];
     let files = [&files[..], &[journal, grades]].concat();
-    let (copy, now) = resumed(folder, &files, "grade class --rubric rubric.toml --out out --format json");
+    let (copy, now) =
+        resumed(folder, &files, "grade --merge out --rubric rubric.toml --out again --format json");
     let then = |file| std::fs::read_to_string(stored(folder, file)).unwrap();
     assert_kept(&serde_json::from_str(&then(grades)).unwrap(), &now, folder);
     assert_eq!(std::fs::read_to_string(copy.path().join(journal)).unwrap(), then(journal));

@@ -43,7 +43,7 @@ pub struct GradeArgs {
     /// The class: a folder, a download from Canvas, Moodle, Blackboard or Gradescope, or a file that lists submissions; with --merge: output folders
     #[arg(required_unless_present = "references", value_name = "DIR")]
     pub from: Vec<PathBuf>,
-    /// The rubric: a file, a name from `harness list`, or - for standard input
+    /// The rubric: a file, a name from `harness list --all`, or - for standard input
     #[arg(long, value_name = "FILE")]
     pub rubric: PathBuf,
     /// Test the rubric: grade its reference solutions, or those named, and compare their points with those expected

@@ -16,7 +16,7 @@ use config::built_in;
 /// The starter's file.
 const NODE: &str = "node.py";
 
-/// Write workloads and a starter node in Python to edit, a client program, a test of a storage engine, or one of your own; existing files are kept
+/// Write starter programs and workloads; existing files are kept
 #[derive(clap::Args, Debug)]
 #[command(
     args_conflicts_with_subcommands = true,

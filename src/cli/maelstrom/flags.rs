@@ -76,7 +76,7 @@ pub struct Settings {
     /// The mean time that a message takes between nodes
     #[arg(long, value_name = "MILLISECONDS", default_value = "0", value_parser = clap::value_parser!(u32).range(..=60_000))]
     pub latency: u32,
-    /// How that time is drawn for each message
+    /// How that time is chosen for each message
     #[arg(long, value_name = "NAME", default_value = "constant", value_parser = word(&Distribution::NAMES, Distribution::from_name))]
     pub latency_dist: Distribution,
     /// The faults to inject, separated by commas

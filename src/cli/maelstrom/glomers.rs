@@ -10,7 +10,7 @@ use super::perform::{Ending, Tester};
 use crate::cli::run::print;
 use checks::Verdict;
 
-/// Run a challenge of Gossip Glomers with its own settings, and judge its goals
+/// Run a challenge of Gossip Glomers, and judge its goals
 ///
 /// Exit codes: 0 passed, 1 failed, 2 bad usage, 3 unknown, 4 a node did not start or has crashed.
 #[derive(Args, Clone, Debug)]

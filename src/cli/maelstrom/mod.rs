@@ -27,7 +27,7 @@ pub(super) const NAME: &str = "maelstrom";
 /// Maelstrom's exit code for bad usage.
 pub(super) const EXIT_USAGE: u8 = 254;
 
-/// Test a program that was written for Maelstrom, with Maelstrom's own flags
+/// Test a program for Maelstrom, with Maelstrom's own flags
 #[derive(Args, Clone, Debug)]
 pub struct MaelstromArgs {
     #[command(subcommand)]

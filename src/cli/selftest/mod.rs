@@ -29,7 +29,7 @@ use reports::results::{CheckRow, Results};
 use reports::selftest::{self, SelftestRow};
 use reports::style::{Style, clean};
 
-/// Test the harness itself: each bundled bug must be found, the correct nodes must pass
+/// Test the harness itself on the bundled bugs and correct nodes
 #[derive(Args, Clone, Debug)]
 pub struct SelftestArgs {
     /// Only this system

@@ -1,6 +1,6 @@
 //! Searches the nodes' output and their log files for the lines that `forbid-in-log` forbids.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::fs::File;
 use std::io::{self, BufRead as _, BufReader, Read as _, Seek as _, SeekFrom};
 use std::os::unix::fs::{FileExt as _, MetadataExt as _, OpenOptionsExt as _};
@@ -10,6 +10,7 @@ use std::time::{Duration, Instant};
 
 use super::machines::NodeMachines;
 use super::plan::{ClusterPlan, NodePlan};
+use super::symlinks::Symlinks;
 use cluster::{Cluster, Forbidden, Search};
 use histories::history::recorder::Recorder;
 use workload::LogRule;
@@ -38,6 +39,21 @@ pub(super) fn watch_output(node: &NodePlan, cluster: &Cluster, recorder: &Arc<Re
     }
 }
 
+/// The paths by which a pattern may mean a file: its own and those through links, also before a rotation.
+fn names(path: &Path, links: &Symlinks) -> Vec<PathBuf> {
+    const SEPARATORS: [char; 3] = ['.', '-', '_'];
+    // Rotation appends a number or a date.
+    let unrotated = |path: &PathBuf| {
+        let text = path.to_string_lossy();
+        let stem =
+            text.trim_end_matches(|letter: char| letter.is_ascii_digit() || SEPARATORS.contains(&letter));
+        Some(PathBuf::from(&text[..stem.len() + text[stem.len()..].find(SEPARATORS)?]))
+    };
+    let names = links.names(path);
+    let earlier: Vec<PathBuf> = names.iter().filter_map(unrotated).flat_map(|it| links.names(&it)).collect();
+    [names, earlier].concat()
+}
+
 /// The parts of a run that a search of files needs.
 #[derive(Clone, Copy)]
 pub(super) struct Searched<'a> {
@@ -53,9 +69,9 @@ pub(super) struct LogFiles {
     read: BTreeMap<(String, u64), Progress>,
     /// The patterns of files of which one was seen.
     seen: Vec<String>,
-    /// By node: the symbolic links that patterns name, with each target that they had. An old one may have lines yet to be read.
-    links: BTreeMap<String, BTreeSet<(PathBuf, PathBuf)>>,
-    /// By node: such a link that led to none of its files at the last search.
+    /// By node.
+    links: BTreeMap<String, Symlinks>,
+    /// By node: a link that a pattern names, and that led out of its files at the last search.
     strays: BTreeMap<String, Option<(PathBuf, PathBuf)>>,
     last: Option<Instant>,
     error: Option<String>,
@@ -84,30 +100,22 @@ impl LogFiles {
         if node.forbid_in_log.iter().all(|rule| rule.file.is_none()) {
             return;
         }
-        let Readable { written, mut links } = match run.machines.readable(id) {
+        let Readable { written, links } = match run.machines.readable(id) {
             Ok(readable) => readable,
             Err(error) => {
                 return self.error = Some(format!("the files of {id} could not be searched: {error}"));
             }
         };
         let patterns = node.forbid_in_log.iter().flat_map(|rule| &rule.file);
-        links.retain(|(link, _)| patterns.clone().any(|pattern| pattern.leads_through(link)));
-        let stray =
-            links.iter().find(|(_, target)| !written.iter().any(|(_, name)| name.starts_with(target)));
-        self.strays.insert(id.clone(), stray.cloned());
-        let earlier = self.links.entry(id.clone()).or_default();
-        earlier.extend(links);
-        let links = earlier.clone();
+        let known = self.links.entry(id.clone()).or_default();
+        known.update(links);
+        let stray = known.leading_out().find(|(link, target)| {
+            names(link, known).iter().any(|name| patterns.clone().any(|pattern| pattern.leads_through(name)))
+                && !written.iter().any(|(_, name)| name.starts_with(target))
+        });
+        self.strays.insert(id.clone(), stray.map(|(link, target)| (link.clone(), target)));
         for (path, name) in written {
-            // Rotation appends a number or a date.
-            let unrotated = name.to_string_lossy();
-            let unrotated =
-                unrotated.trim_end_matches(|letter: char| letter.is_ascii_digit() || ".-_".contains(letter));
-            let mut names = vec![name.clone(), unrotated.into()];
-            for (link, target) in &links {
-                let rests = [&name, Path::new(unrotated)].map(|name| name.strip_prefix(target));
-                names.extend(rests.into_iter().flatten().map(|rest| link.iter().chain(rest).collect()));
-            }
+            let names = names(&name, &self.links[id]);
             let is_meant =
                 |rule: &&LogRule| rule.file.iter().any(|file| names.iter().any(|name| file.matches(name)));
             let rules: Vec<&LogRule> = node.forbid_in_log.iter().filter(is_meant).collect();
@@ -171,7 +179,7 @@ impl LogFiles {
             let (link, target) = stray.as_ref().map(|(link, target)| (link.display(), target.display()))?;
             Some(format!(
                 "{link} of {node}, which `forbid-in-log` names, was not searched: it is a symbolic link to {target}, where {node} has \
-                 written no file of its own"
+                 written no file of its own; without `file`, its output is searched"
             ))
         });
         self.error.take().or(stray).or(missing).map_or(Ok(()), Err)

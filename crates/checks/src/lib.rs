@@ -53,7 +53,7 @@ pub use facts::failover::hides_nodes;
 pub use facts::outages::client_ops;
 pub use facts::routed::{BROADCAST, operations as routed_operations};
 pub use findings::diagram::{Diagram, DiagramEvent, space_time};
-pub use findings::text::{at, counted, counted_as, cut, list};
+pub use findings::text::{at, client, counted, counted_as, cut, list};
 pub use histories::check::{
     MAX_VIOLATIONS, Verdict, budget, catch_panic, counts, generate, isolation, ladder, levels,
     linearizability, models, objects, plain,

@@ -4,8 +4,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::style::{Paint, Style, one_line};
-use crate::violations::client;
 use checks::at;
+use checks::client;
 use histories::history::hash::FastMap;
 use histories::history::sent::{SentWrite, word_of};
 use histories::history::{History, Level, Op, Outcome, Phase, Value};

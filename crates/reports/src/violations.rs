@@ -107,16 +107,11 @@ pub fn proof(violation: &ViolationRow) -> String {
     out.trim_end().to_owned()
 }
 
-/// The label of a client: `p3`, unless the `nodes` beside it have such names.
-pub(crate) fn client<'n>(process: u64, nodes: impl IntoIterator<Item = &'n str>) -> String {
-    let is_alike = |node: &str| node.strip_prefix(['p', 'P']).is_some_and(|rest| rest.parse::<u64>().is_ok());
-    if nodes.into_iter().any(is_alike) { format!("client {process}") } else { format!("p{process}") }
-}
-
 fn parts(op: &ProofRow) -> [String; 5] {
     let node = op.node.as_deref().unwrap_or("?");
-    let who =
-        op.process.map_or_else(|| node.to_owned(), |process| format!("{} {node}", client(process, [node])));
+    let who = op
+        .process
+        .map_or_else(|| node.to_owned(), |process| format!("{} {node}", checks::client(process, [node])));
     let key = op.known_key().map(|key| one_line(key, KEY_WIDTH)).unwrap_or_default();
     // An unanswered read has no value; `= nothing` would be wrong.
     let saw = op.spec().has_input() || op.outcome == "ok";

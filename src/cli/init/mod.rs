@@ -57,7 +57,7 @@ enum Other {
         #[arg(value_name = "DIR", default_value = ".")]
         folder: PathBuf,
     },
-    /// Write a test with operations, a model and a checker of its own: is a seat ever sold twice?
+    /// Write a test with operations, a model and a checker of its own, which asks whether a seat is ever sold twice
     Custom {
         /// The folder for the files
         #[arg(value_name = "DIR", default_value = ".")]

@@ -33,7 +33,7 @@ fn a_history_of_another_tool_has_its_proof_on_a_timeline_of_events() {
         assert_eq!(browser.eval(diagrams::FLAWS), json!([]));
         browser.screenshot(&file.with_file_name(format!("imported-{width}.png")));
     }
-    let labels = browser.eval("[...document.querySelectorAll('.op text')].map((it) => it.textContent)");
+    let labels = browser.eval("[...document.querySelectorAll('.op .op-name')].map((it) => it.textContent)");
     assert_eq!(labels, json!(["1. write 17", "write 18", "2. read 18", "✗ read 17"]));
     assert_eq!(browser.eval("document.querySelectorAll('.order line').length"), 2);
     assert!(status(&mut browser).starts_with("4 operations, 4 of them from event 0 to event 6"));

@@ -103,6 +103,12 @@ pub fn duration(ns: u64) -> String {
     }
 }
 
+/// The label of a client: `p3`, unless the `nodes` beside it have such names.
+pub fn client<'n>(process: u64, nodes: impl IntoIterator<Item = &'n str>) -> String {
+    let is_alike = |node: &str| node.strip_prefix(['p', 'P']).is_some_and(|rest| rest.parse::<u64>().is_ok());
+    if nodes.into_iter().any(is_alike) { format!("client {process}") } else { format!("p{process}") }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -126,9 +126,20 @@ pub(crate) fn in_run(plain: &Registration, proof: &PlainViolation, calls: &Calls
     Violation {
         nodes: histories::sorted(blamed.iter().filter_map(|op| op.node.as_deref()).map(str::to_owned)),
         faults: history.faults_during(from_ns, to_ns),
-        story: lost_broadcast(run, proof, &all).unwrap_or_else(|| proof.story.clone()),
+        story: lost_broadcast(run, proof, &all)
+            .unwrap_or_else(|| beside_nodes(&proof.story, &history.contract.nodes)),
         ..violation(proof, positions(&proof.ops, calls))
     }
+}
+
+/// A plain check knows no nodes, and calls each client `p3` although a node may have that name.
+fn beside_nodes(story: &str, nodes: &[String]) -> String {
+    let relabelled = |word: &str| {
+        let label = word.trim_end_matches([',', ';', ':', '.']).trim_end_matches("'s");
+        let process = label.strip_prefix('p')?.parse().ok()?;
+        Some(crate::client(process, nodes.iter().map(String::as_str)) + &word[label.len()..])
+    };
+    Vec::from_iter(story.split(' ').map(|word| relabelled(word).unwrap_or_else(|| word.to_owned()))).join(" ")
 }
 
 /// The story of a lost element, if that is a message which a node has acknowledged.
@@ -193,4 +204,17 @@ fn as_plain(calls: &Calls, violation: &Violation) -> Option<PlainViolation> {
         states: Vec::new(),
         story: String::new(),
     })
+}
+
+#[cfg(test)]
+mod tests {
+    #[test]
+    fn a_client_does_not_get_the_name_of_a_node() {
+        let story = r#"p8's read of "p1" came after that of p5, and"#;
+        assert_eq!(super::beside_nodes(story, &["A".into()]), story);
+        assert_eq!(
+            super::beside_nodes(story, &["p5".into()]),
+            r#"client 8's read of "p1" came after that of client 5, and"#
+        );
+    }
 }

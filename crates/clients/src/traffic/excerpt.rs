@@ -22,11 +22,10 @@ pub(super) fn begins_http(bytes: &[u8]) -> bool {
 /// Whether it is the beginning of an HTTP request.
 pub(super) fn begins_request(bytes: &[u8]) -> bool {
     // Other protocols have lines such as `PUT k9 412`.
-    let is_http = || match memchr::memchr(b'\n', bytes) {
-        Some(end) => find(&bytes[..end], VERSION).is_some(),
-        None => true,
-    };
-    METHODS.iter().any(|method| bytes.starts_with(method)) && is_http()
+    let method = bytes.iter().take_while(|byte| byte.is_ascii_uppercase() || **byte == b'-').count();
+    (method > 0 && bytes.get(method) == Some(&b' '))
+        && (has_start_line(bytes)
+            || !bytes.contains(&b'\n') && METHODS.iter().any(|it| bytes.starts_with(it)))
 }
 
 /// The first HTTP message, shortened: `400 {"error":"too old"}`.
@@ -111,7 +110,11 @@ fn body(bytes: &[u8]) -> Option<Range<usize>> {
     if let Some(part) = chunk(bytes, start).filter(|part| !part.is_empty()) {
         return Some(part);
     }
-    let next = find(&bytes[start..], b"HTTP/1.").map(|next| line(bytes, start + next).start);
+    // A body may mention the protocol too, but a start line has a blank or its end after the version.
+    let is_of_start_line = |at: &usize| bytes.get(at + VERSION.len() + 1).is_none_or(u8::is_ascii_whitespace);
+    let mut versions = memchr::memchr_iter(VERSION[0], &bytes[start..]).map(|at| start + at);
+    let next = versions.find(|at| bytes[*at..].starts_with(VERSION) && is_of_start_line(at));
+    let next = next.map(|at| line(bytes, at).start);
     Some(start..next.unwrap_or(bytes.len())).filter(|body| !body.is_empty())
 }
 
@@ -209,6 +212,8 @@ mod tests {
         assert_eq!(message(bytes, 60), r#"POST /replicate {"key":"k9","value":412}"#);
         let bytes = b"PUT /key/k9?value=412 HTTP/1.1\r\nHost: x\r\n\r\n";
         assert_eq!(message(bytes, 18), "PUT /key/k9?value=412");
+        assert_eq!(message(b"HEAD /k9 HTTP/1.1\r\nAuthorization: 412\r\n\r\n", 34), "HEAD /k9");
+        assert_eq!(answer(b"HTTP/1.1 200 OK\r\n\r\n[\"HTTP/1.1\"]"), r#"200 ["HTTP/1.1"]"#);
         let refused = b"HTTP/1.0 400 Bad Request\r\nA: b\r\n\r\n{\"error\":\"too old\"}\n";
         assert_eq!(answer(refused), r#"400 {"error":"too old"}"#);
         let indented = b"HTTP/1.1 503 No\r\nTransfer-Encoding: chunked\r\n\r\n1c\r\n{\n  \"error\": \"too old\"\n}\n\r\n";

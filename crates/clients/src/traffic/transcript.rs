@@ -20,7 +20,7 @@ const MAX_TEXT: usize = 200;
 
 /// Words that a secret may follow in a query, a body, or another protocol's login.
 static SECRET: LazyLock<Regex> = LazyLock::new(|| {
-    let words = r"authorization|cookie|secret|pass(word|wd|code)|(api|access|auth)[-_]?(key|token)|[?&]token|\b(auth|pass|bearer)\b";
+    let words = r"authorization|cookie|secret|pass(word|wd|code)|(api|access|auth)[-_]?(key|token)|[?&]token|\b(auth|bearer)\b|\bpass(\x22:|=| )";
     // The pattern is fixed.
     Regex::new(&format!("(?i-u){words}")).unwrap()
 });

@@ -150,7 +150,7 @@ fn paragraph(class: &str, name: &str, text: &str) -> String {
 }
 
 /// A text in which code stands between backticks.
-fn with_code(text: &str) -> String {
+pub(super) fn with_code(text: &str) -> String {
     let part = |(at, part): (usize, &str)| {
         if at % 2 == 1 { format!("<code>{}</code>", shown(part)) } else { shown(part) }
     };

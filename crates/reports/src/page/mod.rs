@@ -71,6 +71,7 @@ pub fn render(results: &Results, files: &RunFiles<'_>) -> String {
     let problems = problems::group(&results.checks);
     out.push_str(&head(results, &problems, files));
     let (findings, tables) = match problems.is_empty() {
+        true if results.failures.is_empty() => (judged(results, files) + &troubles(results), String::new()),
         true => (troubles(results) + &judged(results, files), String::new()),
         false => (finding::sections(results, &problems, files) + &troubles(results), judged(results, files)),
     };
@@ -142,7 +143,7 @@ fn head(results: &Results, problems: &[Problem], files: &RunFiles<'_>) -> String
     // The findings follow under the same words.
     let titles = Vec::from_iter(problems.iter().map(Problem::title));
     let others = results.why.iter().filter(|why| !titles.contains(why));
-    let lines: String = others.map(|why| format!("<li>{}</li>", shown(why))).collect();
+    let lines: String = others.map(|why| format!("<li>{}</li>", finding::with_code(why))).collect();
     if !lines.is_empty() {
         let _ = writeln!(out, "<ul>{lines}</ul>");
     }

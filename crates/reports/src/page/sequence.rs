@@ -123,7 +123,7 @@ fn row(ms: f64, event: &Event<'_>, nodes: &[&str], files: &RunFiles<'_>) -> Row 
         |op: &Op| if is_of_broadcasts && load.spec(&op.f).mutates() { BROADCAST } else { &*op.f }.to_owned();
     let column = |node: Option<&str>| nodes.iter().position(|known| Some(*known) == node).map(|at| at + 1);
     let at_once = |ends: Option<(usize, usize)>| ends.map(|(from, to)| (from, to, Some(ms)));
-    let client = |op: &Op| crate::violations::client(op.process, nodes.iter().copied());
+    let client = |op: &Op| checks::client(op.process, nodes.iter().copied());
     let short = |text: String| one_line(&text, VALUE_WIDTH);
     let (text, class, arrow) = match event {
         Event::Message(message, writes) => {

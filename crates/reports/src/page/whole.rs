@@ -63,7 +63,7 @@ const CONTROLS: &str = r#"<form id="filters" aria-label="Which operations are sh
 <button type="button" data-act="before">previous</button><button type="button" data-act="next">next operation</button>
 <details><summary class="plain">colours and keys</summary>
 <p class="legend"><span><i class="ok"></i>ok</span> <span><i class="fail"></i>fail: certainly did not happen</span> <span><i class="info"></i>info: outcome unknown</span> <span class="of-runs"><i class="shade"></i>fault in force</span> <span class="of-runs"><i class="phase"></i>a phase begins: load, heal, settle</span> <span class="of-proofs"><i class="proof"></i>part of a proof</span></p>
-<p id="help" class="faint">Drag to move, pinch or use the wheel to zoom (click first), double-click to look closer, drag on the small picture to choose a part.
+<p id="help" class="faint"><span class="of-runs">The timeline also counts deliveries and the harness's own reads.</span> Drag to move, pinch or use the wheel to zoom (click first), double-click to look closer, drag on the small picture to choose a part.
 <span class="keys">With the keyboard: <kbd>←</kbd> <kbd>→</kbd> move, <kbd>+</kbd> <kbd>−</kbd> zoom, <kbd>Home</kbd> the whole run, <kbd>↑</kbd> <kbd>↓</kbd> rows, <kbd>n</kbd> <kbd>p</kbd> next and previous operation, <kbd>/</kbd> filter, <kbd>Esc</kbd> clear.</span></p>
 <p class="faint of-runs">A message in which a written value was recognised is blue. A lost one is red, and ends before the node that it was for. Point at an arrow for its details; drag across the picture to look closer.</p>
 </details>

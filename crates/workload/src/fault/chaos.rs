@@ -61,13 +61,13 @@ pub fn takes_majority(fault: &ScheduledFault, nodes: &Roster) -> bool {
 pub const KEYS: &[Key] = &[
     key(
         "faults",
-        "the kinds to draw from; each is used once before any is repeated. With `fault` there are none by default",
+        "the kinds to choose from; each is used once before any is repeated. With `fault` there are none by default",
         kinds_schema,
     )
     .or(r#"["kill", "pause", "partition", "delay"]"#),
     key(
         "fault",
-        "further faults to draw from, each with its own target and settings: a table with one kind, as in \
+        "further faults to choose from, each with its own target and settings: a table with one kind, as in \
          `[[fault]]`, and perhaps `for`",
         || schedule::list_schema(OWN, &[]),
     ),
@@ -80,7 +80,7 @@ pub const KEYS: &[Key] = &[
     .or("2s"),
     key(
         "for",
-        "how long each fault lasts: one duration, or the shortest and the longest to draw between",
+        "how long each fault lasts: one duration, or the shortest and the longest to choose between",
         lasting_schema,
     )
     .or(r#"["300ms", "2s"]"#),

@@ -140,7 +140,7 @@ pub(crate) static KEYS: LazyLock<Vec<Key>> = LazyLock::new(|| {
     ),
     key(
         "sessions",
-        "`sticky`: a client stays with its node; `roaming`: it draws a node for each operation",
+        "`sticky`: a client stays with its node; `roaming`: it chooses a node at random for each operation",
         || json!({ "enum": Sessions::NAMES }),
     )
     .or("sticky"),

@@ -10,7 +10,7 @@ use crate::page::html::shaded;
 use crate::page::shown;
 use crate::results::{ProofRow, Results, ViolationRow};
 use crate::style::one_line;
-use crate::violations::client;
+use checks::client;
 use histories::history::Value;
 
 /// Width of the drawing: what a screen of 390 px leaves for it.

@@ -9,7 +9,8 @@ use crate::page::axes::svg_start;
 use crate::page::html::{arrowhead, escape, shown};
 use crate::results::{HeldRow, ProofRow, ViolationRow};
 use crate::style::{clean, one_line};
-use crate::violations::{client, version};
+use crate::violations::version;
+use checks::client;
 use histories::history::Value;
 use loads::Effect;
 

@@ -11,11 +11,14 @@ const eventList = document.getElementById('events');
 /** What the list was made for. It is made anew only if that changes, so that it stays where the reader has scrolled it. */
 let listed = [];
 
+/** The operations of the finding that the reader has chosen. Those of other findings would be taken for its own. */
+const chosenProof = () => meta.violations[document.querySelector('.violation.chosen')?.dataset.violation]?.ops;
+
 function operationEvent(op) {
   const who = [ops.process[op] ? client(op) : '', meta.nodes[ops.node[op] - 1]].filter(Boolean).join(' at ');
   const error = ops.error[op] ? ` (${meta.errors[ops.error[op] - 1]})` : '';
   const text = `${who}  ${what(op)}: ${OUTCOMES[ops.outcome[op]]}${error}`;
-  return { time: ops.begun[op], text, kind: ops.proof[op] ? 'proof' : 'operation', op };
+  return { time: ops.begun[op], text, kind: chosenProof()?.includes(ops.index[op]) ? 'proof' : 'operation', op };
 }
 
 function messageEvent(message) {
@@ -42,7 +45,7 @@ function eventsAround(time) {
 
 function listEvents() {
   const time = cursor ?? (view.chosen < 0 ? view.from : ops.begun[view.chosen]);
-  const wanted = [time, view.chosen, shown];
+  const wanted = [time, view.chosen, shown, chosenProof()];
   if (wanted.every((part, at) => part === listed[at])) return;
   listed = wanted;
   document.getElementById('when').textContent = `At ${moment(time, 1e5)}`;

@@ -89,6 +89,12 @@ cases!(a_wrong_node {
         &["--set=cluster.file-system=posix"],
         ["lost", "under the load", "posix"],
     ),
+    that_renames_within_a_folder_whose_name_it_has_not_synced => finds(
+        "mkdir -p db; cd db",
+        REPLACES,
+        &["--set=cluster.file-system=posix"],
+        ["lost", "under the load", "posix"],
+    ),
     that_rewrites_its_file_when_it_recovers => finds(
         "if [ -e k1 ] && [ -e new ]; then all=$(cat k1); echo \"$all\" > k1; sync k1; fi",
         REPLACES,
@@ -138,6 +144,15 @@ cases!(a_wrong_node {
         ["lost", "under the load", "ext4"],
     ),
 });
+
+#[test]
+fn the_real_kill_of_a_control_comes_at_the_same_point_if_the_start_is_left_out() {
+    let before = "[ ! -d busy ] || exit 1; touch k1 lock; for _ in $(seq 30); do sync -d lock; done";
+    // The state that loses nothing fails too, so only a real kill can show that the node is to blame.
+    let lab = lab(before, &format!("mkdir busy && sync -d lock && rmdir busy && {REPLACES}"));
+    let finding = first_finding(&lab, &["--set=cluster.sync-setup=true"]);
+    assert!(finding["kind"] == "does-not-start", "{finding:#}");
+}
 
 #[test]
 fn a_loss_at_the_second_write_after_a_restart_is_found_although_the_third_repairs_it() {

@@ -56,6 +56,10 @@ impl Rig<'_> {
             }
             does
         });
+        // A point is known by its number in the record, so those of a start that is left out must not count.
+        let is_recorded = Arc::new(AtomicBool::new(!skips_start));
+        let (mut kills, may_kill) = (start.watch.kills, Arc::clone(&is_recorded));
+        start.watch.kills = Box::new(move |point| may_kill.load(Ordering::Relaxed) && kills(point));
         let (offset, plan) = (self.begin(start, PAUSE)?, self.plan());
         let shared = Arc::clone(&self.system.shared);
         shared.targets.recall(self.workload.load.kind, &[]);
@@ -86,6 +90,7 @@ impl Rig<'_> {
         }
         if skips_start {
             self.tracer()?.restart_record(&self.place.dir);
+            is_recorded.store(true, Ordering::Relaxed);
         }
         may_fail.store(true, Ordering::Relaxed);
         self.phase(Phase::Main);

@@ -33,13 +33,8 @@ pub struct Spot {
 pub fn spots(life: &Life, home: &Home) -> Vec<Spot> {
     let spot = |point| {
         let crash = life.crash(point);
-        let stage = match life.stage(point) {
-            Stage::Shutdown => "shutdown ",
-            // As kinds of their own, they neither wait for the points of short recoveries nor keep these waiting.
-            _ if life.course() == Some(Course::Load) => "second load ",
-            _ => "",
-        };
-        let kind = format!("{stage}{}", home.kind_of_point(&life.recording, &crash));
+        let shutdown = if life.stage(point) == Stage::Shutdown { "shutdown " } else { "" };
+        let kind = format!("{shutdown}{}", home.kind_of_point(&life.recording, &crash));
         Spot { point, kind, patterns: crash.distinct_patterns() }
     };
     (0..life.recording.points.len()).filter(|point| life.stage(*point) != Stage::NewWrite).map(spot).collect()
@@ -89,8 +84,8 @@ pub struct Frontier {
     arrivals: u64,
     /// The states that a whole load follows, which takes far longer than any other task.
     loads: VecDeque<Task>,
-    /// For each kind of point, apart for recoveries: its number, and how many points of it there are.
-    kinds: HashMap<(bool, String), (usize, u64)>,
+    /// For each kind of point, apart for the run, recoveries and second loads: its number, and how many points of it there are.
+    kinds: HashMap<(Stage, String), (usize, u64)>,
     own: HashMap<u64, Own>,
     tried: HashMap<u64, Tried>,
     /// How many states of each recovery have been tried.
@@ -137,15 +132,20 @@ impl Frontier {
     /// Adds the states of a life, which is the recovery of the state `after` if there is one. Returns their number.
     pub fn add(&mut self, life: &Arc<Life>, spots: Vec<Spot>, after: Option<u64>) -> u64 {
         let (mut count, is_recovery) = (0, life.course().is_some());
+        let among = match life.course() {
+            None => Stage::Load,
+            Some(Course::Write | Course::Kill) => Stage::Recovery,
+            Some(Course::Load) => Stage::SecondLoad,
+        };
         let mut is_kept = false;
         for Spot { point, kind, patterns } in spots {
             let (name, kinds) = (kind.clone(), self.kinds.len());
             let cost = match is_recovery {
-                true if self.kinds.contains_key(&(false, kind.clone())) => RECOVERY_COST.1,
+                true if self.kinds.contains_key(&(Stage::Load, kind.clone())) => RECOVERY_COST.1,
                 true => RECOVERY_COST.0,
                 false => 1,
             };
-            let (number, earlier) = self.kinds.entry((is_recovery, kind)).or_insert((kinds, 0));
+            let (number, earlier) = self.kinds.entry((among, kind)).or_insert((kinds, 0));
             *earlier += 1;
             let (number, ordinal) = (*number, *earlier);
             let name = after.map_or_else(|| format!("{name} {ordinal}"), |after| format!("{after} {point}"));

@@ -17,7 +17,7 @@ use loads::{Load, RunRecord};
 use workload::Workload;
 
 /// When a crash comes, or which sort of lifetime is tried.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Stage {
     FirstStart,

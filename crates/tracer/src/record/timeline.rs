@@ -268,14 +268,14 @@ impl Cache<'_> {
 
     fn rename(&mut self, step: usize, names: &[Naming]) {
         let (piece, is_ext4, mut needs) = ((step, 0), self.is_ext4, Vec::new());
-        let is_move = names.len() > 1;
+        let is_move = names.iter().any(|it| it.folder != names[0].folder);
         for Naming { folder, name, object } in names {
             let (before, last) =
                 self.names.insert((*folder, name.clone()), (*object, Some(piece))).unwrap_or_default();
             needs.extend(last);
             let parent = self.object(*folder);
             parent.metadata.push((piece, true));
-            // A file must not vanish into a folder that is lost.
+            // A file must not vanish into a folder that is lost. A rename within one says nothing of the folder's own name.
             needs.extend(parent.named.filter(|_| is_move));
             if let Some(gone) = before.filter(|id| self.recording.initial.content(*id).is_none()) {
                 needs.extend(self.object(gone).metadata.iter().map(|(inner, _)| inner));

@@ -42,16 +42,19 @@ pub(super) fn watch_output(node: &NodePlan, cluster: &Cluster, recorder: &Arc<Re
 /// The paths by which a pattern may mean a file: its own and those through links, also before a rotation.
 fn names(path: &Path, links: &Symlinks) -> Vec<PathBuf> {
     const SEPARATORS: [char; 3] = ['.', '-', '_'];
-    // Rotation appends a number or a date.
-    let unrotated = |path: &PathBuf| {
-        let text = path.to_string_lossy();
+    let mut names = links.names(path);
+    for name in names.clone() {
+        // Rotation appends a number or a date.
+        let text = name.to_string_lossy();
         let stem =
             text.trim_end_matches(|letter: char| letter.is_ascii_digit() || SEPARATORS.contains(&letter));
-        Some(PathBuf::from(&text[..stem.len() + text[stem.len()..].find(SEPARATORS)?]))
-    };
-    let names = links.names(path);
-    let earlier: Vec<PathBuf> = names.iter().filter_map(unrotated).flat_map(|it| links.names(&it)).collect();
-    [names, earlier].concat()
+        names.push(stem.into());
+        // A link to `out` says nothing of `out2`.
+        if let Some(at) = text[stem.len()..].find(SEPARATORS) {
+            names.extend(links.names(text[..stem.len() + at].as_ref()));
+        }
+    }
+    names
 }
 
 /// The parts of a run that a search of files needs.
@@ -67,6 +70,9 @@ pub(super) struct Searched<'a> {
 pub(super) struct LogFiles {
     /// By node and inode, so that a file that is rotated stays the same.
     read: BTreeMap<(String, u64), Progress>,
+    /// By node and inode: the files of the last search, with their names. They stay open, so that their last lines can be read after
+    /// a rotation has compressed or removed them.
+    open: BTreeMap<String, BTreeMap<u64, (File, Vec<PathBuf>)>>,
     /// The patterns of files of which one was seen.
     seen: Vec<String>,
     /// By node.
@@ -114,35 +120,48 @@ impl LogFiles {
                 && !written.iter().any(|(_, name)| name.starts_with(target))
         });
         self.strays.insert(id.clone(), stray.map(|(link, target)| (link.clone(), target)));
-        for (path, name) in written {
-            let names = names(&name, &self.links[id]);
+        let rules_for = |names: &[PathBuf]| -> Vec<&LogRule> {
             let is_meant =
                 |rule: &&LogRule| rule.file.iter().any(|file| names.iter().any(|name| file.matches(name)));
-            let rules: Vec<&LogRule> = node.forbid_in_log.iter().filter(is_meant).collect();
-            if rules.is_empty() {
+            node.forbid_in_log.iter().filter(is_meant).collect()
+        };
+        let failure =
+            |name: &Path, error| Some(format!("{} of {id} could not be searched: {error}", name.display()));
+        let mut open = BTreeMap::<u64, (File, Vec<PathBuf>)>::new();
+        for (path, name) in written {
+            let names = names(&name, known);
+            if rules_for(&names).is_empty() {
                 continue;
             }
+            let file =
+                File::options().read(true).custom_flags(libc::O_NOFOLLOW | libc::O_NONBLOCK).open(path);
+            match file.and_then(|file| Ok((file.metadata()?.ino(), file))) {
+                Ok((inode, file)) => open.entry(inode).or_insert((file, Vec::new())).1.extend(names),
+                Err(error) if error.kind() == io::ErrorKind::NotFound => {}
+                Err(error) => self.error = failure(&name, error),
+            }
+        }
+        let mut gone = self.open.remove(id).unwrap_or_default();
+        gone.retain(|inode, _| !open.contains_key(inode));
+        for (file, names) in gone.values().chain(open.values()) {
+            let rules = rules_for(names);
             let files = rules.iter().flat_map(|rule| &rule.file).map(ToString::to_string);
             self.seen = histories::sorted(files.chain(self.seen.drain(..)));
             let forbidden = forbidden(id, rules.into_iter(), run.recorder);
-            match self.read((id, &path), &forbidden, run.recorder.elapsed(), has_ended) {
-                Err(error) if error.kind() != io::ErrorKind::NotFound => {
-                    self.error = Some(format!("{} of {id} could not be searched: {error}", name.display()));
-                }
-                _ => {}
+            if let Err(error) = self.read((id, file), &forbidden, run.recorder.elapsed(), has_ended) {
+                self.error = failure(&names[0], error);
             }
         }
+        self.open.insert(id.clone(), open);
     }
 
     fn read(
         &mut self,
-        (node, path): (&str, &Path),
+        (node, mut file): (&str, &File),
         forbidden: &Forbidden,
         now: Duration,
         has_ended: bool,
     ) -> io::Result<()> {
-        let mut file =
-            File::options().read(true).custom_flags(libc::O_NOFOLLOW | libc::O_NONBLOCK).open(path)?;
         let about = file.metadata()?;
         let progress = self.read.entry((node.to_owned(), about.ino())).or_default();
         let mut tail = vec![0; progress.tail.len()];

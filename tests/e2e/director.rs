@@ -220,6 +220,23 @@ fn log_files_are_searched_with_exceptions() {
 }
 
 #[test]
+fn the_last_line_of_a_log_file_is_searched_although_the_node_removes_the_file_at_once() {
+    // The second start writes it: the end of the first has made the harness see the file.
+    let node = "sh -c 'sleep 0.05; if [ -e a.log1 ]; then echo fatal >> a.log1; rm a.log1; else echo ok > a.log1; fi; \
+        exec \"$@\"' sh {{ harness }} node lww";
+    let flags = [
+        "--unset=director",
+        "--unset=checks.durability",
+        "--set=load.duration=1s",
+        "--set=fault=[{ at = '200ms', for = '100ms', kill = 'A' }]",
+        "--set=cluster.forbid-in-log=[{ pattern = 'fatal', file = 'a.log' }]",
+        "--node",
+        node,
+    ];
+    assert!(run(&lab(""), &flags).expect_code(1).stdout.contains("A printed `fatal`"));
+}
+
+#[test]
 #[ignore = "slow tier: needs python3"]
 fn the_starter_passes_in_simulated_time_and_a_violation_under_it_shrinks() {
     let lab = Lab::new("directed");

@@ -8,8 +8,7 @@ use std::time::Instant;
 
 const ROUNDS: usize = 9;
 
-const DOCKERFILE: &str =
-    "FROM scratch\nCOPY harness /\nWORKDIR /data\nEXPOSE 80\nENTRYPOINT [\"/harness\", \"node\", \"lww\"]\n";
+const DOCKERFILE: &str = "FROM scratch\nCOPY harness /\nWORKDIR /data\nEXPOSE 80\nENV HARNESS_HOST=0.0.0.0\nENTRYPOINT [\"/harness\", \"node\", \"lww\"]\n";
 const COMPOSE: &str = "services:
   a: { build: ., command: '--id a --port 80 --peers http://b:80,http://c:80' }
   b: { build: ., command: '--id b --port 80 --peers http://a:80,http://c:80' }

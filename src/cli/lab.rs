@@ -79,7 +79,7 @@ pub fn main(args: &LabArgs) -> Exit {
     listen::announce(&url);
     let seed = workload.seed;
     // A debugger cannot attach to a traced program, so those of users are traced only on request.
-    let everything = Traced { disk: true, clock: true };
+    let everything = Traced::BOTH;
     let is_traced =
         args.trace || tour.is_some() && workload.runs_bundled_nodes() && tracer::probe(everything).is_ok();
     let setup = |mut workload: Workload, overrides: &Overrides| {

@@ -11,7 +11,6 @@ use parking_lot::{Mutex, MutexGuard};
 use super::assertions::AssertionWatch;
 use super::backend::Backend;
 use super::commands::{Commands, Situations};
-use super::forbidden::{LogFiles, Searched};
 use super::happening::Input;
 use super::interrupt::Interrupt;
 use super::jail::Hosts;
@@ -139,7 +138,6 @@ pub struct RunContext {
     pub jobs: Option<Jobs>,
     /// The doubts that the history has.
     pub(super) doubted: Mutex<Vec<String>>,
-    pub(super) log_files: Mutex<LogFiles>,
     /// Who is told of faults and of the nodes' states.
     pub(super) director: OnceLock<Sender<Input>>,
     /// Of each node.
@@ -235,10 +233,6 @@ impl RunContext {
                 known.push(why);
             }
         }
-    }
-
-    pub(super) fn searched(&self) -> Searched<'_> {
-        Searched { plan: &self.plan, machines: &self.machines, recorder: &self.recorder }
     }
 
     /// Tells the director, if there is one.
@@ -375,10 +369,7 @@ impl RunContext {
             Life { ended_ns: Some(0), expected, signal: exit.signal, code: exit.code, ..Life::default() };
         let log = if End::of(&ended) == Some(End::Ordered) { Vec::new() } else { exit.log.clone() };
         self.recorder.nemesis(Some(node), &Event::Exit { exit: exit.how(), expected, log });
-        self.plan
-            .node(node)
-            .into_iter()
-            .for_each(|plan| self.log_files.lock().search(self.searched(), plan, true));
+        self.machines.logs(node).into_iter().for_each(|logs| logs.search(true));
         self.tell(|| Input::Exited { node: node.to_owned(), expected });
         let how = match (exit.signal, exit.code) {
             (Some(signal), _) => format!("signal {signal}"),

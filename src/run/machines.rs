@@ -11,6 +11,7 @@ use tracer::{Counts, Loss, LostFile, LostName, Traced, Tracer};
 
 use super::backend::Backend;
 use super::folder::Folder;
+use super::forbidden::LogFiles;
 use super::initial_files::InitialFiles;
 use super::plan::ClusterPlan;
 use super::volumes::Mount;
@@ -31,7 +32,6 @@ const MAX_VALUES: usize = 20_000;
 /// The most damages of one node that can be undone: the latest.
 const MAX_REPAIRED: usize = 8;
 
-#[derive(Debug)]
 struct Machine {
     /// The node's own directory.
     dir: PathBuf,
@@ -48,6 +48,7 @@ struct Machine {
     shared: Vec<Root>,
     has_disk: bool,
     damages: Mutex<Damages>,
+    logs: Option<Arc<LogFiles>>,
 }
 
 #[derive(Debug, Default)]
@@ -77,11 +78,16 @@ impl NodeMachines {
         specs: &mut [NodeSpec],
         folder: &Folder,
         backend: &Arc<dyn Backend>,
+        recorder: &Arc<Recorder>,
     ) -> Result<Self, String> {
         let mut machines = BTreeMap::new();
         for ((node, site), spec) in plan.nodes.iter().zip(&plan.sites).zip(specs) {
             let trace = |traced: Traced| {
-                let faults = if traced.disk { "`power-loss` and `disk` need" } else { "`clock` needs" };
+                let faults = match traced {
+                    Traced { disk: true, .. } => "`power-loss` and `disk` need",
+                    Traced { clock: true, .. } => "`clock` needs",
+                    _ => "`file` in `forbid-in-log` needs",
+                };
                 let refuse = |why| format!("{faults} to trace the nodes, which is not possible here: {why}");
                 backend.trace(node, spec, traced).map_err(refuse)
             };
@@ -95,7 +101,7 @@ impl NodeMachines {
                 let mounts = node.process.mounts.iter().filter(move |mount| mount.is_shared == is_shared);
                 mounts.filter_map(Mount::named_folder)
             };
-            let roots = is_own
+            let roots: Vec<Root> = is_own
                 .then(|| (dir.clone(), PathBuf::new()))
                 .into_iter()
                 .chain(private)
@@ -104,13 +110,15 @@ impl NodeMachines {
             let initial = node.may_be_reset.then(|| InitialFiles::of(&node.process, folder)).transpose();
             let initial =
                 initial.map_err(|error| format!("the files of {} cannot be read: {error}", spec.id))?;
+            let tracer = spec.tracer.clone().map(|(tracer, _)| tracer);
             machines.insert(
                 spec.id.clone(),
                 Machine {
                     dir: site.directory.clone().unwrap_or(dir),
+                    logs: LogFiles::watch(node, &roots, tracer.as_deref(), recorder),
                     roots,
                     tracing,
-                    tracer: spec.tracer.clone().map(|(tracer, _)| tracer),
+                    tracer,
                     initial,
                     volumes: (named(false).map(|(folder, _)| folder).collect(), OnceLock::new()),
                     shared: named(true).collect(),
@@ -175,7 +183,7 @@ impl NodeMachines {
     pub fn refusal(&self, node: &str) -> Option<&'static str> {
         (self.tracing(node)?.counts().refused_io_uring > 0).then_some(
             "it was refused io_uring, whose syncs cannot be traced: a program that needs it cannot be tested with \
-             `power-loss` or `disk`",
+             `power-loss`, `disk`, or `file` in `forbid-in-log`",
         )
     }
 
@@ -198,9 +206,13 @@ impl NodeMachines {
         self.machines.get(node).and_then(|it| tree::written(&it.roots, self.since).ok()).unwrap_or_default()
     }
 
-    /// The same for a search of their text, which must not miss one.
-    pub fn readable(&self, node: &str) -> std::io::Result<tree::Readable> {
-        tree::readable(self.machines.get(node).map_or(&[], |it| &it.roots), self.since)
+    /// The files of `node` that `forbid-in-log` names.
+    pub(super) fn logs(&self, node: &str) -> Option<&Arc<LogFiles>> {
+        self.machines.get(node)?.logs.as_ref()
+    }
+
+    pub(super) fn all_logs(&self) -> impl Iterator<Item = &Arc<LogFiles>> {
+        self.machines.values().flat_map(|machine| &machine.logs)
     }
 
     /// Notes which files `node` did not read in a start that has just ended.
@@ -233,6 +245,7 @@ impl NodeMachines {
         self.record_reads(node, recorder);
         // As for `damage`.
         self.change(node, Change::Checkpoint);
+        let _editing = self.logs(node).map(LogFiles::edit);
         let at_ns = recorder.clock().elapsed().as_nanos() as u64;
         let (done, mut repaired) = (std::mem::take(&mut machine.damages.lock().done), Vec::new());
         for (of_fault, path, wound) in done.into_iter().rev() {
@@ -255,6 +268,7 @@ impl NodeMachines {
         let machine = self.machines.get(node).ok_or_else(|| format!("there is no node {node}"))?;
         // A later power loss must not put back what was there before. A kernel may write its cache at any time.
         self.change(node, Change::Checkpoint);
+        let _editing = self.logs(node).map(LogFiles::edit);
         self.record_reads(node, recorder);
         let mut damages = machine.damages.lock();
         let done = damage.apply(&machine.roots, self.since, &damages.unread);
@@ -280,6 +294,7 @@ impl NodeMachines {
             .ok_or("a node can get new files only if the workload has a `wipe` or [members]")?;
         // As for `damage`.
         self.change(node, Change::Checkpoint);
+        let _editing = self.logs(node).map(LogFiles::edit);
         let restored = self.backend.renew(node, initial).and_then(|(files, bytes)| {
             let more = machine.volumes.1.get().map_or(Ok((0, 0)), InitialFiles::restore)?;
             Ok((files + more.0, bytes + more.1))
@@ -316,6 +331,7 @@ impl NodeMachines {
         epoch: Instant,
     ) -> Result<Seen, String> {
         let tracer = self.tracing(node).ok_or_else(|| format!("{node} is not traced"))?;
+        let _editing = self.logs(node).map(LogFiles::edit);
         let loss = tracer
             .lose_power(torn)
             .map_err(|error| format!("the files of {node} could not be set back: {error}"))?;

@@ -54,7 +54,6 @@ mod starved;
 pub mod steps;
 pub mod supervisor;
 mod suspended;
-mod symlinks;
 pub mod system;
 pub mod time_limit;
 mod unready;

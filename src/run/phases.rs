@@ -16,6 +16,7 @@ use super::context::RunContext;
 use super::director::Director;
 use super::events::Events;
 use super::folder::Folder;
+use super::forbidden::LogFiles;
 use super::happening::Input;
 use super::limits::LimitWatch;
 use super::live::LiveJudge;
@@ -244,7 +245,7 @@ impl<'a> Running<'a> {
         while !self.load.is_finished() || !requests.is_empty() {
             while requests.try_join_next().is_some() {}
             shared.record_doubts();
-            shared.log_files.lock().poll(shared.searched());
+            shared.machines.all_logs().for_each(|logs| logs.poll());
             if let Some(proved) = judge.poll(&stage) {
                 shared.progress.event(&RunEvent::Violation(proved.headline, proved.kind));
                 if fails_fast {
@@ -342,7 +343,8 @@ impl<'a> Running<'a> {
         }
         // If the replicas did not have the full time to converge, the history must not say that the phase ended.
         if ending == Ending::Settled {
-            shared.log_files.lock().conclude(shared.searched()).unwrap_or_else(|why| outcome.fail(why));
+            LogFiles::conclude(&Vec::from_iter(shared.machines.all_logs()))
+                .unwrap_or_else(|why| outcome.fail(why));
             shared.phase(Phase::Done);
         }
         for ineffective in leave(&self.outbox, self.nemesis, outcome) {

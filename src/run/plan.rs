@@ -433,7 +433,8 @@ fn node(
         copy: cluster.copy.clone(),
         ports: all_ports(workload, place, facts.port),
         links,
-        traced: Some(workload.traced).filter(|traced| *traced != Traced::default()),
+        traced: Some(Traced { edits: cluster.searches_files(), ..workload.traced })
+            .filter(|traced| *traced != Traced::default()),
         file_system: workload.cluster.file_system,
         may_be_reset: workload.does(Harm::LosesFiles) || may_rejoin,
         may_be_damaged: workload.directed_kinds().any(|kind| Harm::of(kind) == Some(Harm::DamagesFiles))

@@ -153,7 +153,7 @@ pub(super) fn prepare(
     for spec in &mut specs {
         around.assertions.announce(&spec.id, &spec.jail, &mut spec.env).map_err(SetupError::Folder)?;
     }
-    let machines = NodeMachines::prepare(plan, &mut specs, around.folder, around.backend)
+    let machines = NodeMachines::prepare(plan, &mut specs, around.folder, around.backend, around.recorder)
         .map_err(SetupError::harness)?;
     let mut shared: Vec<_> = plan.nodes.iter().map(|node| node.process.confinement.shared.clone()).collect();
     shared.dedup();

@@ -262,7 +262,6 @@ fn assemble(
         readiness: Readiness::default(),
         unready: Default::default(),
         doubted: Default::default(),
-        log_files: Default::default(),
         director: Default::default(),
         outages: Outages::default(),
         bypasses: Arc::default(),

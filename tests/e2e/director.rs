@@ -2,6 +2,7 @@
 
 use std::fs;
 
+use nix::sys::signal::Signal;
 use serde_json::{Value as Json, json};
 
 use crate::support::{Ended, Lab, check};
@@ -190,69 +191,29 @@ fn a_fault_hits_one_process_of_a_node() {
 }
 
 #[test]
-fn log_files_are_searched_with_exceptions() {
-    for (rule, code) in [
-        (r#"{ pattern = "fatal", file = "logs/*.log" }"#, 1),
-        (r#"{ pattern = "fatal", file = "logs/*.log", except = "harmless" }"#, 0),
-        (r#""fatal""#, 0),
-        (r#"{ pattern = "fatal", file = "other.log" }"#, 4),
-        (r#"{ pattern = "fatal", file = "other.log", optional = true }"#, 0),
-        // Each of these also matches a harmless file.
-        (r#"{ pattern = "fatal", file = "*.soft" }"#, 1),
-        (r#"{ pattern = "fatal", file = "*.hard" }"#, 1),
-        (r#"{ pattern = "fatal", file = "*.stray" }"#, 4),
-        (r#"{ pattern = "fatal", file = "folder/*.log", optional = true }"#, 1),
-    ] {
-        let node = "sh -c 'sleep 0.05; mkdir logs; printf \"ok\\nfatal %070000d but harmless\" 0 > logs/a.log.1; \
-            touch b.soft b.hard b.stray; ln -s ../logs/a.log.1 logs/a.soft; ln logs/a.log.1 a.hard; ln -s /dev/null a.stray; \
-            ln -s \"$PWD/logs\" folder; exec \"$@\"' sh {{ harness }} node lww";
-        let set = format!("--set=cluster.forbid-in-log=[{rule}]");
-        let flags = [
-            "--unset=director",
-            "--unset=checks.durability",
-            "--set=load.duration=500ms",
-            &set,
-            "--node",
-            node,
-        ];
-        run(&lab(""), &flags).expect_code(code);
-    }
-}
-
-#[test]
-fn the_last_line_of_a_log_file_is_searched_although_the_node_removes_the_file_at_once() {
-    // The second start writes it: the end of the first has made the harness see the file.
-    let node = "sh -c 'sleep 0.05; if [ -e a.log1 ]; then echo fatal >> a.log1; rm a.log1; else echo ok > a.log1; fi; \
-        exec \"$@\"' sh {{ harness }} node lww";
-    let flags = [
-        "--unset=director",
-        "--unset=checks.durability",
-        "--set=load.duration=1s",
-        "--set=fault=[{ at = '200ms', for = '100ms', kill = 'A' }]",
-        "--set=cluster.forbid-in-log=[{ pattern = 'fatal', file = 'a.log' }]",
-        "--node",
-        node,
-    ];
-    assert!(run(&lab(""), &flags).expect_code(1).stdout.contains("A printed `fatal`"));
-}
-
-#[test]
 #[ignore = "slow tier: needs python3"]
 fn the_starter_passes_in_simulated_time_and_a_violation_under_it_shrinks() {
     let lab = Lab::new("directed");
-    let harness = |words: &str| {
+    let start = |words: &str| {
         let mut command = lab.command();
         command.args(shell_words::split(words).unwrap()).current_dir(lab.dir.path());
-        lab.start_command(command).wait()
+        lab.start_command(command)
     };
+    let harness = |words: &str| start(words).wait();
     harness("init director").expect_code(0);
     assert!(fs::read_to_string(lab.dir.path().join("director.py")).unwrap().lines().count() <= 40);
     let results = harness("run directed.toml --simulate --seed 1 --json --quiet").expect_code(0).json();
     assert_eq!(results["faults"].as_array().map(Vec::len), Some(2), "{}", results["faults"]);
     harness("replay results/directed/latest").expect_code(0);
     harness("run directed.toml --simulate --seed 1 --quiet --node '{{ harness }} node quorum --bug local-strong-read'").expect_code(1);
-    harness("shrink results/directed/latest --simulate --for 20s --out small.toml").expect_code(0);
-    let small: toml::Table = fs::read_to_string(lab.dir.path().join("small.toml")).unwrap().parse().unwrap();
+    // The first smaller workload that fails is enough, however long a busy machine needs for it.
+    let mut shrinking = start("shrink results/directed/latest --simulate --for 1h --jobs 1 --out small.toml");
+    let out = lab.dir.path().join("small.toml");
+    shrinking.until("a smaller workload fails", || out.exists());
+    shrinking.signal(Signal::SIGINT);
+    shrinking.wait().expect_code(130);
+    let small: toml::Table = fs::read_to_string(out).unwrap().parse().unwrap();
+    assert_eq!(small["fault"].as_array().map(Vec::len), Some(1), "{small}");
     assert_eq!(small["director"]["skip-faults"].as_bool(), Some(true), "{small}");
 }
 

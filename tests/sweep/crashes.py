@@ -45,6 +45,7 @@ def perform(binary: str, seed: int) -> bool:
         "errors": draw.random() < 0.3,
         "server": draw.random() < 0.3,
         "clients": draw.choice([1, 1, 3]),
+        "sync-setup": draw.random() < 0.3,
         **FLAWS.get(flaw, {}),
     }
     load, check = LOADS[str(plan["load"])]
@@ -57,6 +58,7 @@ def perform(binary: str, seed: int) -> bool:
         command = {json.dumps(node)}
         env = {{ LOAD = "{plan["load"]}" }}
         file-system = "{plan["model"]}"
+        {"sync-setup = true" if plan["sync-setup"] else ""}
         may-lose-tail = {json.dumps(plan["contract"] == "prefix")}
         [client]
         {f"command = {json.dumps(driver)}" if plan["server"] else 'protocol = "json-lines"'}

@@ -24,6 +24,8 @@ def cut_off(plan: Plan) -> list[str]:
 
 
 def classify(plan: Plan, unknown_outcomes: int) -> Store:
+    if any(plan.folder.glob("notes/*.fatal")):
+        return Store.FLAWED
     if not plan.store["flaw"]:
         return Store.RIGHT
     notes = plan.folder / "notes"

@@ -299,6 +299,13 @@ def pre_stop(plan: Plan) -> None:
         plan.fault("restart", up[0])
 
 
+def log_file(plan: Plan) -> None:
+    draw = Random(f"log-file {plan.workload['seed']}")
+    plan.store["log_file"] = draw.choice(["truncates", "overwrites", "removes", "relinks"])
+    plan.store["logs_fatal"] = not plan.store["flaw"] and draw.random() < 0.4
+    plan.workload["cluster.forbid-in-log"] = [{"pattern": "^fatal", "file": "events.txt"}]
+
+
 SEARCHES = "broadcast multicast ping"
 # The ways to the holder, and the hooks. The store depends on each, as surroundings.py and `project` in backends.py show.
 SURROUNDINGS = [
@@ -309,6 +316,8 @@ SURROUNDINGS = [
     Feature("published-port", 0.75, lambda p: None, needs="compose", unless="single undeclared-port corrupt drop duplicate reorder"),
     # The nodes of the other backends share the machine's network.
     *(Feature(how, 0.2, finds_holder, needs="local simulated compose", unless=f"single published-port {SEARCHES}") for how in SEARCHES.split()),
+    Feature("log-file", 0.35, log_file, needs="local simulated compose"),
+    Feature("no-excerpts", 0.15, sets({"cluster.excerpts": False})),
 ]
 
 

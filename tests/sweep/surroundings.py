@@ -1,5 +1,7 @@
 """What a node of the test store needs of its network and its container. A failed assertion makes the run `broken`."""
 
+import contextlib
+import itertools
 import os
 import signal
 import socket
@@ -49,6 +51,27 @@ def stop(number: int, _: object) -> None:
     signal.raise_signal(number)
 
 
+def keep_log(settings: Json, name: str) -> None:
+    """Erases each line of its log file at once, in the way that was drawn."""
+    how = settings["log_file"]
+    for number in itertools.count():
+        is_fatal = number == 2 and settings["logs_fatal"]
+        if how == "relinks":
+            with contextlib.suppress(FileNotFoundError):
+                os.remove("events.txt")
+            os.symlink(f"part-{number}", "events.txt")
+        flags = {"truncates": os.O_TRUNC, "overwrites": 0}.get(how, os.O_APPEND)
+        for line in (b"fatal\n" if is_fatal else b"right\n", b"after\n"):
+            file = os.open("events.txt", os.O_WRONLY | os.O_CREAT | flags, 0o644)
+            os.write(file, line)
+            os.close(file)
+        if how == "removes":
+            os.remove("events.txt")
+        if is_fatal:
+            open(f"{settings['notes']}/{name}.fatal", "w").close()
+        time.sleep(0.2)
+
+
 def enter(settings: Json, name: str) -> None:
     """Returns when the node may serve."""
     if "finds_by" in settings:
@@ -58,6 +81,8 @@ def enter(settings: Json, name: str) -> None:
             threading.Thread(target=answer_calls, daemon=True).start()
     if hidden := settings.get("hidden_from", {}).get(name):
         threading.Thread(target=stays_apart, args=hidden, daemon=True).start()
+    if "log_file" in settings:
+        threading.Thread(target=keep_log, args=(settings, name), daemon=True).start()
     if settings.get("pre_stop"):
         for number in (signal.SIGTERM, signal.SIGUSR1):
             signal.signal(number, stop)

@@ -8,7 +8,7 @@ use std::path::{Path, PathBuf};
 
 use crate::outcome::{Counts, Loss};
 use crate::record::{Recording, Taping};
-use crate::settings::{Disk, FileSystem, Point, Skew, Traced};
+use crate::settings::{Disk, EditListener, FileSystem, Point, Skew, Traced};
 
 fn refusal() -> io::Error {
     let reason = format!("tracing a node needs Linux on x86-64, and this is {OS} on {ARCH}");
@@ -75,6 +75,10 @@ impl Tracer {
     }
 
     pub fn set_clock(&self, _skew: Skew) {
+        match self.0 {}
+    }
+
+    pub fn report_edits(&self, _listener: EditListener) {
         match self.0 {}
     }
 

@@ -33,4 +33,4 @@ pub use elsewhere::{Tracer, enter, probe};
 #[cfg(all(target_os = "linux", target_arch = "x86_64"))]
 pub use linux::{Tracer, enter, probe, ptrace};
 pub use outcome::{Counts, Loss, LostFile, LostName};
-pub use settings::{Disk, FileSystem, Point, Skew, Traced, Untouched};
+pub use settings::{Disk, Edit, EditListener, FileSystem, Point, Skew, Traced, Untouched};

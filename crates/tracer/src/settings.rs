@@ -35,7 +35,36 @@ pub struct Traced {
     pub disk: bool,
     /// Readings of the clocks, and deadlines.
     pub clock: bool,
+    /// The calls that [`Tracer::report_edits`](crate::Tracer::report_edits) tells of.
+    #[serde(skip_serializing_if = "std::ops::Not::not", default)]
+    pub edits: bool,
 }
+
+impl Traced {
+    pub const DISK: Self = Self { disk: true, clock: false, edits: false };
+    pub const CLOCK: Self = Self { disk: false, clock: true, edits: false };
+    pub const BOTH: Self = Self { disk: true, clock: true, edits: false };
+
+    pub fn has_files(self) -> bool {
+        self.disk || self.edits
+    }
+}
+
+/// A call that somebody who follows a growing file must know of in advance. Paths are as the node sees them.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Edit {
+    /// A file that exists is opened and kept as it is. `content` leads to it while the listener runs.
+    Reopens { path: PathBuf, content: PathBuf },
+    /// The bytes of a file from this offset on may be replaced or cut off.
+    Overwrites { path: PathBuf, from: u64 },
+    /// A regular file loses the first of these names, and gets the second if there is one.
+    Unlinks(Vec<PathBuf>),
+    /// Any file may gain or lose a name: a link or a folder changes, or the path cannot be resolved.
+    Relinks,
+}
+
+/// Is called before an [`Edit`], while its thread waits. What it returns is dropped after the call.
+pub type EditListener = Box<dyn Fn(Edit) -> Option<Box<dyn Send>> + Send>;
 
 /// The rules by which a disk keeps what was not synced. The milder model sorts first. The methods are those of a power loss in a
 /// run; [`Timeline`](crate::record::Timeline) has finer ones.

@@ -482,6 +482,11 @@ pub struct ClusterSpec {
 }
 
 impl ClusterSpec {
+    /// Whether `forbid-in-log` names files.
+    pub fn searches_files(&self) -> bool {
+        self.forbid_in_log.iter().any(|rule| rule.file.is_some())
+    }
+
     /// The flag that gives nodes and setup steps longer than `ready_within`: `--set cluster.ready-within=60s`.
     pub fn longer_ready_within(&self) -> String {
         format!("--set cluster.ready-within={}s", 2 * self.ready_within.as_secs().max(30))

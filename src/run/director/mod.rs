@@ -96,7 +96,7 @@ impl Director {
         });
         let (done, until) = (self.ask(|done| Input::Healed(clients, done)), Instant::now() + limit);
         while done.recv_timeout(WATCH_POLL) == Err(RecvTimeoutError::Timeout) && !is_over() {
-            stage.shared.log_files.lock().poll(stage.shared.searched());
+            stage.shared.machines.all_logs().for_each(|logs| logs.poll());
             if Instant::now() >= until {
                 let limit = show_duration(limit);
                 outcome.notes.push(format!(

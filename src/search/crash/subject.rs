@@ -67,7 +67,7 @@ impl Subject {
         let mut plain = portable(given);
         plain.settings.remove("seed");
         let mut workload = given.clone();
-        workload.traced = tracer::Traced { disk: true, clock: false };
+        workload.traced = tracer::Traced::DISK;
         workload.load.duration += SPARE_TIME;
         workload.checks.retain(|(name, _)| name != "recovery" && !OF_THE_LOAD.contains(&name.as_str()));
         workload.checks.insert(0, ("recovery".to_owned(), CheckMode::Required));

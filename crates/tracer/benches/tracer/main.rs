@@ -13,7 +13,7 @@ use std::time::{Instant, SystemTime};
 
 use tracer::{Skew, Traced, Tracer};
 
-const BOTH: Traced = Traced { disk: true, clock: true };
+const BOTH: Traced = Traced::BOTH;
 const MEASURE: &str = "--measure";
 const MEBIBYTE: u64 = 1 << 20;
 const SAMPLES: usize = 1001;

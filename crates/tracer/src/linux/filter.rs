@@ -105,8 +105,8 @@ const HIDES_MEMORY: Rule = (libc::SYS_prctl, &[If::Is(0, libc::PR_SET_DUMPABLE),
 pub(super) fn install(what: Traced) -> io::Result<()> {
     // Another ABI has other numbers, so its syncs would be missed.
     let refuse = libc::SECCOMP_RET_ERRNO | libc::ENOSYS as u32;
-    let mut filter = Filter::new(if what.disk { refuse } else { libc::SECCOMP_RET_ALLOW });
-    let (disk, clock) = (DISK.iter().filter(|_| what.disk), CLOCK.iter().filter(|_| what.clock));
+    let mut filter = Filter::new(if what.has_files() { refuse } else { libc::SECCOMP_RET_ALLOW });
+    let (disk, clock) = (DISK.iter().filter(|_| what.has_files()), CLOCK.iter().filter(|_| what.clock));
     for rule in disk.chain(clock).chain(&[(libc::SYS_io_uring_setup, &[] as &[If])]) {
         filter.rule(*rule, libc::SECCOMP_RET_TRACE);
     }

@@ -7,13 +7,13 @@ use std::path::{Path, PathBuf};
 use std::sync::mpsc::{self, Sender};
 use std::thread::{self, JoinHandle};
 
-use super::disk::Recorder;
+use super::disk::{Edits, Recorder};
 use super::entrance::Door;
 use super::supervisor::{Order, Supervisor};
 use super::system::uninterrupted;
 use crate::outcome::{Counts, Loss};
 use crate::record::{Recording, Taping};
-use crate::settings::{Disk, FileSystem, Point, Skew, Traced};
+use crate::settings::{Disk, EditListener, FileSystem, Point, Skew, Traced};
 
 /// The tracer of one node. Each method returns when it has taken effect. Dropping it kills all that it traces.
 #[derive(Debug)]
@@ -124,6 +124,11 @@ impl Tracer {
     /// Holds for all processes of the node at once, and for those that start later.
     pub fn set_clock(&self, skew: Skew) {
         let _ = self.order(move |tracer| tracer.clock.as_mut().map(|clock| clock.set(skew)));
+    }
+
+    /// Needs [`Traced::edits`]. The listener must not use this tracer.
+    pub fn report_edits(&self, listener: EditListener) {
+        let _ = self.order(|tracer| tracer.edits = Some(Edits::new(listener)));
     }
 
     /// From now on the node's changes of files are recorded, and its disk has no other faults. If it runs already, what it

@@ -22,7 +22,7 @@ pub fn probe(what: Traced) -> Result<(), String> {
     if !fs::read_link("/proc/self").is_ok_and(|own| own == Path::new(&std::process::id().to_string())) {
         return Err("tracing a node needs /proc, mounted for the pid namespace of the harness".to_owned());
     }
-    if what.disk {
+    if what.has_files() {
         can_resolve_paths().map_err(|error| {
             format!("tracing a node's disk needs openat2 of Linux 5.6, which fails here: {error}")
         })?;

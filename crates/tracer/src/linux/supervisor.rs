@@ -9,7 +9,7 @@ use std::time::{Duration, Instant};
 
 use super::bell::Bell;
 use super::clock::Clock;
-use super::disk::{Drive, Recorder};
+use super::disk::{Drive, Edits, Recorder};
 use super::entrance::{Door, Visit};
 use super::tracee::{self, Answer, Event, Tid};
 use crate::outcome::Counts;
@@ -25,6 +25,8 @@ pub(super) struct Supervisor {
     pub(super) drive: Drive,
     /// While there is one, it gets the calls instead of the drive.
     pub(super) recorder: Option<Recorder>,
+    pub(super) edits: Option<Edits>,
+    has_disk: bool,
     pub(super) untouched: crate::Untouched,
     /// `None` unless clocks are traced.
     pub(super) clock: Option<Clock>,
@@ -53,6 +55,8 @@ impl Supervisor {
         Ok(Self {
             drive,
             recorder: None,
+            edits: None,
+            has_disk: what.disk,
             untouched,
             clock,
             bell,
@@ -141,6 +145,7 @@ impl Supervisor {
             Event::Call => self.on_call(tid),
             Event::Return => {
                 self.drive.on_return(tid);
+                self.edits.iter_mut().for_each(|edits| edits.on_end(tid));
                 self.recorder.iter_mut().for_each(|recorder| recorder.on_return(tid));
                 if let Some(clock) = &mut self.clock {
                     clock.on_return(tid);
@@ -167,6 +172,7 @@ impl Supervisor {
 
     fn on_call(&mut self, tid: Tid) {
         let Some(call) = tid.call() else { return };
+        let is_edit = self.edits.as_mut().is_some_and(|edits| edits.on_call(&call));
         let answer = if call.number == libc::SYS_io_uring_setup {
             self.refused_io_uring += 1;
             Answer::Fail(libc::ENOSYS)
@@ -174,17 +180,19 @@ impl Supervisor {
             let of_clock = self.clock.as_mut().and_then(|clock| clock.on_call(&call));
             of_clock.unwrap_or_else(|| match &mut self.recorder {
                 Some(recorder) => recorder.on_call(&call),
-                None => self.drive.on_call(&call),
+                None if self.has_disk => self.drive.on_call(&call),
+                None => Answer::Run,
             })
         };
         if answer == Answer::Hold {
             self.set_timer();
         }
-        tid.answer(answer);
+        tid.answer(if is_edit && answer == Answer::Run { Answer::Watch } else { answer });
     }
 
     fn on_end(&mut self, tid: Tid) {
         self.threads.remove(&tid);
+        self.edits.iter_mut().for_each(|edits| edits.on_end(tid));
         self.drive.on_end(tid);
         self.recorder.iter_mut().for_each(|recorder| recorder.on_end(tid));
         if let Some(clock) = &mut self.clock {

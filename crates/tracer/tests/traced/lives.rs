@@ -61,7 +61,7 @@ fn nothing_is_left_after_sigkill_of_the_harness() {
 
 #[test]
 fn a_program_that_a_second_thread_starts_is_traced_in_full() {
-    let node = Node::new(Traced { disk: true, clock: true });
+    let node = Node::new(Traced::BOTH);
     node.tracer.set_clock(jump(HOUR));
     let puppet = node.puppet();
     assert_eq!(puppet.ask("exec"), 0);

@@ -15,8 +15,8 @@ use tracer::{Loss, Traced, Tracer};
 
 use crate::programs;
 
-pub const DISK: Traced = Traced { disk: true, clock: false };
-pub const CLOCK: Traced = Traced { disk: false, clock: true };
+pub const DISK: Traced = Traced::DISK;
+pub const CLOCK: Traced = Traced::CLOCK;
 pub const PATIENCE: Duration = Duration::from_secs(120);
 
 pub fn wait_until(what: &str, mut holds: impl FnMut() -> bool) {

@@ -13,7 +13,7 @@ use crate::node::{DISK, Node, PATIENCE, wait_until};
 
 #[test]
 fn this_machine_can_trace() {
-    assert_eq!(tracer::probe(Traced { disk: true, clock: true }), Ok(()));
+    assert_eq!(tracer::probe(Traced::BOTH), Ok(()));
 }
 
 #[test]

@@ -92,6 +92,7 @@ impl Demand {
         Traced {
             disk: matches!(self, Demand::Unpowered { .. } | Demand::Disk { .. }),
             clock: matches!(self, Demand::Clock { .. }),
+            edits: false,
         }
     }
 }

@@ -93,5 +93,6 @@ pub fn traced<'a>(faults: impl IntoIterator<Item = &'a ScheduledFault>) -> Trace
     each.fold(Traced::default(), |all, one| Traced {
         disk: all.disk || one.disk,
         clock: all.clock || one.clock,
+        ..all
     })
 }

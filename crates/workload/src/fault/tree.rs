@@ -23,21 +23,20 @@ pub fn written(roots: &[Root], since: SystemTime) -> io::Result<Vec<Root>> {
 /// What can be read of a node's files.
 #[derive(Debug, Default)]
 pub struct Readable {
-    /// As [`written`], with the files that have several names.
-    pub written: Vec<Root>,
+    /// The regular ones, also those with several names.
+    pub files: Vec<Root>,
     /// Its symbolic links and where they lead, both as the node sees them.
     pub links: Vec<(PathBuf, PathBuf)>,
 }
 
 /// # Errors
 /// A folder cannot be read.
-pub fn readable(roots: &[Root], since: SystemTime) -> io::Result<Readable> {
-    let is_written = |about: &Metadata| about.is_file() && about.modified().is_ok_and(|it| it > since);
+pub fn readable(roots: &[Root]) -> io::Result<Readable> {
     let own = roots.iter().find(|(_, seen_as)| seen_as.as_os_str().is_empty());
     let mut readable = Readable::default();
-    for (path, name) in entries(roots, |_, about| about.is_symlink() || is_written(about))? {
+    for (path, name) in entries(roots, |_, about| about.is_symlink() || about.is_file())? {
         let Ok(text) = fs::read_link(&path) else {
-            readable.written.push((path, name));
+            readable.files.push((path, name));
             continue;
         };
         let mut target = name.parent().unwrap_or(&name).to_owned();

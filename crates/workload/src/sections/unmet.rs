@@ -24,7 +24,7 @@ type IsUsed = fn(&ClusterSpec) -> bool;
 
 /// The same for the keys that a group or a single node may have too.
 pub const OF_NODES: [(&str, Capability, IsUsed); 7] = [
-    ("forbid-in-log.file", Folders, |spec| spec.forbid_in_log.iter().any(|rule| rule.file.is_some())),
+    ("forbid-in-log.file", Folders, ClusterSpec::searches_files),
     ("cwd", Folders, |spec| spec.cwd.is_some()),
     ("image", Sandbox, |spec| spec.container.is_some()),
     ("names", Sandbox, |spec| !spec.names.is_empty()),

@@ -52,6 +52,7 @@ mod contents;
 mod cut;
 mod dirty;
 mod drive;
+mod edits;
 mod gate;
 mod holes;
 mod journal;
@@ -70,5 +71,6 @@ mod undo;
 mod view;
 
 pub(super) use drive::Drive;
+pub(super) use edits::Edits;
 pub(super) use recorder::Recorder;
 pub(super) use view::can_resolve_paths;

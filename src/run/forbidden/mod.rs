@@ -1,0 +1,9 @@
+//! Searches the nodes' output and their log files for the lines that `forbid-in-log` forbids.
+
+mod files;
+mod output;
+mod reader;
+mod symlinks;
+
+pub(super) use files::LogFiles;
+pub(super) use output::watch_output;

@@ -45,9 +45,13 @@ impl Grading<'_> {
     }
 
     /// Everything that is hidden from builds and nodes. Other parts of the class may be graded at the same time, so their
-    /// results are looked for each time.
+    /// results are looked for each time. The harness is among it, since its bundled nodes solve the labs.
     pub(super) fn hidden(&self) -> Vec<PathBuf> {
-        [self.build_isolation.hidden, &journal::beside(self.out)].concat()
+        let path = std::env::var_os("PATH").unwrap_or_default();
+        let installed = std::env::split_paths(&path).map(|folder| folder.join("harness"));
+        let programs = installed.chain([self.harness.to_owned()]).filter_map(|it| it.canonicalize().ok());
+        let programs = histories::sorted(programs.filter(|program| program.is_file()));
+        [self.build_isolation.hidden, &journal::beside(self.out), &programs].concat()
     }
 }
 

@@ -419,6 +419,27 @@ fn each_run_starts_with_the_folder_as_built() {
     assert_eq!(names, ["link", "node.sh"]);
 }
 
+#[test]
+#[ignore = "slow tier: needs namespaces"]
+fn a_submission_cannot_start_the_bundled_solution() {
+    let lab = class_of(&[("eve", "exec harness node lww \"$@\"")]);
+    let folder = std::path::Path::new(crate::common::harness()).parent().unwrap();
+    let path = format!("{}:{}", folder.display(), std::env::var("PATH").unwrap());
+    let points = |out: &str| {
+        grade_by(&lab, out, &[], |command| _ = command.env("PATH", &path));
+        std::fs::read_to_string(lab.dir.path().join(out).join("grades.csv")).unwrap()
+    };
+    let allowed = points("allowed");
+    assert!(allowed.contains("\neve,15,15,"), "{allowed}");
+    // The rubric no longer gives submissions its path.
+    let rubric = lab.dir.path().join("rubric.toml");
+    let text = std::fs::read_to_string(&rubric).unwrap();
+    std::fs::write(&rubric, text.replace(&format!("HARNESS = {:?}, ", crate::common::harness()), ""))
+        .unwrap();
+    let hidden = points("hidden");
+    assert!(hidden.contains("\neve,0,15,"), "{hidden}");
+}
+
 /// The solution has the files of an alternative, and a shard runs its second program. The first group is the instructor's.
 #[test]
 #[ignore = "slow tier: grades the references of a rubric"]

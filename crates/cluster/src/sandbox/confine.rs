@@ -21,7 +21,7 @@ pub struct Program<'a> {
     pub temporary: &'a Path,
     /// Directories that it may write to and shares with others, subject to file permissions.
     pub shared: &'a [PathBuf],
-    /// Directories that appear empty to it, whatever its command names in them.
+    /// Directories that appear empty to it, whatever its command names in them, and files that do unless it names them.
     pub hidden: &'a [PathBuf],
     /// Selects its spare user id, if the system supports that.
     pub number: usize,
@@ -39,7 +39,8 @@ impl Program<'_> {
         let dir = self.dir.canonicalize()?;
         let env = self.env.iter().copied();
         let mut shown = reach::needed(self.argv, env, &[&dir, self.dir], isolation.user)?;
-        shown.retain(|(source, _)| !self.hidden.iter().any(|hidden| source.starts_with(hidden)));
+        let mut hidden = Vec::from_iter(self.hidden.iter().filter(|path| !self.names_file(path)).cloned());
+        shown.retain(|(source, _)| !hidden.iter().any(|hidden| source.starts_with(hidden)));
         // The working directory, if outside of its own directory.
         shown.push((self.cwd.canonicalize()?, self.cwd.to_owned()));
         shown.retain(|(source, _)| !source.starts_with(&dir));
@@ -59,12 +60,23 @@ impl Program<'_> {
         }
         places.extend(self.shared.iter().map(|folder| (folder.clone(), folder.clone())));
         let writable = isolation.landlock.then(|| places.iter().map(|(_, place)| place.clone()).collect());
-        let mut hidden = [reach::private().as_slice(), self.hidden].concat();
+        hidden.splice(..0, reach::private());
         if user.is_some() {
             hidden.extend(places.iter().flat_map(|(source, _)| reach::closed_parents(source)));
         }
         let room = isolation.rooms.then_some(NodeView { places, shown, hidden, user, ..NodeView::default() });
         Ok((Jail { writable, room, own, limits: self.limits, ..Jail::default() }, temporary))
+    }
+
+    /// Whether its command or a variable has the name of this file, or a path that leads to it.
+    fn names_file(&self, file: &Path) -> bool {
+        let texts = self.argv.iter().map(String::as_str).chain(self.env.iter().copied());
+        let mut words = texts.flat_map(|text| text.split(['=', ' ', '\'', '"', ';']).chain([text]));
+        file.is_file()
+            && words.any(|word| {
+                file.file_name() == Some(word.as_ref())
+                    || word.starts_with('/') && Path::new(word).canonicalize().is_ok_and(|path| path == file)
+            })
     }
 }
 

@@ -118,7 +118,7 @@ fn a_delete_that_was_not_replicated_everywhere() {
     );
     assert_eq!(
         violations[0].story,
-        "0.409 s after everything was healed, A holds nothing, but B and C hold 1 (ts 1 of A) under k. The newest: process 1 \
+        "0.409 s after the load had ended, A holds nothing, but B and C hold 1 (ts 1 of A) under k. The newest: process 1 \
          deleted k at A (ts 2 of A), acknowledged at 0.210 s."
     );
     // A concurrent delete of unknown outcome gives no evidence.

@@ -403,17 +403,21 @@ impl Finding for ConvergenceViolation {
     }
 }
 
+/// The moment from which replicas have time to agree.
+fn since(facts: &Facts) -> &'static str {
+    if facts.history.faults.is_empty() { "the load had ended" } else { "everything was healed" }
+}
+
 impl LateAgreement {
     fn to_violation(&self, facts: &Facts) -> Violation {
         let seconds = |ms: u64| at(ms * 1_000_000);
         let (took, promised) = (seconds(self.took_ms), seconds(facts.history.contract.settle_within_ms));
+        let since = since(facts);
         let story = match self.agreed {
-            true => format!(
-                "The nodes agreed {took} after everything was healed; the workload promises {promised}."
-            ),
-            false => format!(
-                "{took} after everything was healed the nodes had not agreed; the workload promises {promised}."
-            ),
+            true => format!("The nodes agreed {took} after {since}; the workload promises {promised}."),
+            false => {
+                format!("{took} after {since} the nodes had not agreed; the workload promises {promised}.")
+            }
         };
         Violation {
             cause: Cause::when(self.agreed && self.has_all, || {
@@ -483,7 +487,8 @@ impl Diverged {
             self.groups.iter().skip(skipped).flat_map(|(_, nodes)| nodes.clone()).collect();
         let from_ns = self.newest.map_or(0, |id| facts.write(id).op.invoked_ns);
         let settle_ns = facts.history.phase_began_ns(Phase::Settle).unwrap_or(u64::MAX);
-        let story = format!("{waited} after everything was healed, {states} under {key}.{written}");
+        let since = since(facts);
+        let story = format!("{waited} after {since}, {states} under {key}.{written}");
         Violation {
             key: Some(key.into()),
             nodes: sorted(names(&lagging)),

@@ -76,10 +76,7 @@ pub fn gap(history: &History, load: &Load, setup: Setup) -> Option<String> {
     let mut changed = history.ops.iter().filter(|op| op.is_ok() && keeps(op));
     let unread = changed.find(|op| finals.binary_search(&&op.key).is_err())?;
     let what = unread.key.as_deref().unwrap_or("what it holds");
-    Some(format!(
-        "no node showed {what} after the faults were healed; {} shows requests and answers",
-        setup.tracer()
-    ))
+    Some(format!("no node showed {what} after the load; {} shows requests and answers", setup.tracer()))
 }
 
 /// Explains why what `write` did, or any write if it is not known, may rightly be missing from the final `read`. `None` means that it is lost.

@@ -15,6 +15,20 @@ pub(super) fn final_state<'v>(history: Option<&History>, violation: &'v Violatio
     if is_over { &[] } else { &violation.now }
 }
 
+/// The last change of the key, if it is a delete and a node held nothing in the end.
+pub(super) fn last_delete<'h>(
+    history: &'h History,
+    load: &loads::Load,
+    violation: &ViolationRow,
+    held: &[HeldRow],
+) -> Option<&'h Op> {
+    let key = violation.key.as_deref().filter(|_| held.iter().any(|it| it.answered && it.value.is_null()))?;
+    let mut of_key = history.ops.iter().rev().filter(|op| op.is_ok() && op.key.as_deref() == Some(key));
+    of_key
+        .find(|op| load.spec(&op.f).mutates())
+        .filter(|op| load.spec(&op.f).effect == loads::Effect::Removes)
+}
+
 /// The writes of the values that the proof shows or that nodes held in the end.
 pub(super) fn disputed<'h>(
     history: &'h History,

@@ -27,6 +27,11 @@ impl Axis {
         moments.extend(of_messages.map(|ms| (ms, OF_MESSAGE)));
         let first = moments.iter().map(|(ms, _)| *ms).fold(f64::INFINITY, f64::min);
         let last = moments.iter().map(|(ms, _)| *ms).fold(f64::NEG_INFINITY, f64::max);
+        // What the nodes held in the end is drawn without its time, and the next fault may be what took it.
+        let related =
+            story.faults.iter().filter_map(|place| Some(results.faults.get(*place)?.began_ms as f64));
+        let next = related.filter(|ms| *ms >= last && !story.held.is_empty()).reduce(f64::min);
+        moments.extend(next.map(|ms| (ms, 1.0)));
         let edges = results.faults.iter().flat_map(|fault| [Some(fault.began_ms), fault.ended_ms]).flatten();
         moments.extend(edges.map(|ms| (ms as f64, 1.0)).filter(|(ms, _)| first < *ms && *ms < last));
         // For equal times, keep the one with the larger distance.

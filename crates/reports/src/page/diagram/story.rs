@@ -2,7 +2,7 @@
 //! carried these from node to node.
 
 use crate::page::RunFiles;
-use crate::page::disputed::{disputed, final_state};
+use crate::page::disputed::{disputed, final_state, last_delete};
 use crate::page::messages::{Message, Messages};
 use crate::proof::proof_row;
 use crate::results::{HeldRow, ProofRow, ViolationRow};
@@ -31,6 +31,8 @@ pub(super) struct Story {
     pub impossible: Option<u64>,
     /// An order of the others that fits until then, if one is known.
     pub order: Vec<u64>,
+    /// The faults that may be related, by their places in the results.
+    pub faults: Vec<usize>,
     /// Whether its times are the numbers of events.
     has_events: bool,
     /// The values that differ, each with its own colour.
@@ -61,7 +63,8 @@ impl Story {
         let held = final_state(files.history, violation).to_vec();
         let is_shown = |op: &&ProofRow| writes.is_empty() || held.is_empty() || op.f != "snapshot";
         let mut ops: Vec<ProofRow> = violation.proof.iter().filter(is_shown).take(MAX_OPS).cloned().collect();
-        for write in &writes {
+        let delete = files.history.and_then(|history| last_delete(history, load, violation, &held));
+        for write in writes.iter().chain(&delete) {
             if !ops.iter().any(|op| op.op == write.index) {
                 ops.push(proof_row(load, write, violation.key.as_deref()));
             }
@@ -113,7 +116,8 @@ impl Story {
             None => (contradicting(violation), Vec::new()),
         };
         let never_sent = never_sent(files, &writes, &held);
-        Story { ops, arrows, never_sent, impossible, order, held, key, has_events, values }
+        let faults = violation.under.clone();
+        Story { ops, arrows, never_sent, impossible, order, held, key, faults, has_events, values }
     }
 
     /// A time as the label of an axis, with so many digits of a second.

@@ -37,7 +37,7 @@ impl Purpose {
     }
 }
 
-/// The further processes of the nodes, from their specs for each purpose, which have no tracers yet. `log` gives the path of a log.
+/// The further processes of the nodes, from their specs for each purpose, which lack the node's own tracer. `log` gives the path of a log.
 pub(super) fn specs(
     plan: &ClusterPlan,
     for_faults: &[NodeSpec],

@@ -5,24 +5,12 @@ use std::ops::Range;
 use std::sync::Arc;
 use std::time::Duration;
 
-use super::commands::{Commands, Purpose};
+use super::commands::Purpose;
 use super::context::RunContext;
 
 const POLL: Duration = Duration::from_millis(10);
 
 impl RunContext {
-    pub(super) fn begin_command(
-        &self,
-        node: &str,
-        purpose: Purpose,
-        (argv, env): (Vec<String>, BTreeMap<String, String>),
-    ) -> Result<&dyn Commands, String> {
-        let commands = self.commands.as_deref().ok_or("the workload has no commands")?;
-        // Commands are not traced, and one may rotate a log.
-        self.machines.logs(node).into_iter().for_each(|logs| logs.search(false));
-        commands.begin(node, purpose, argv, env).map(|()| commands)
-    }
-
     /// Runs a command beside `node`, unless it `is_over` first. The error begins with its `name`.
     pub(super) async fn must_succeed(
         &self,
@@ -30,7 +18,8 @@ impl RunContext {
         (argv, env): (Vec<String>, BTreeMap<String, String>),
         is_over: impl Fn() -> bool,
     ) -> Result<(), String> {
-        let commands = self.begin_command(node, purpose, (argv, env))?;
+        let commands = self.commands.as_ref().ok_or("the workload has no commands")?;
+        commands.begin(node, purpose, argv, env)?;
         loop {
             match commands.outcome(node, purpose) {
                 Some(end) if end.code == Some(0) => return Ok(()),

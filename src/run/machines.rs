@@ -48,7 +48,7 @@ struct Machine {
     shared: Vec<Root>,
     has_disk: bool,
     damages: Mutex<Damages>,
-    logs: Option<Arc<LogFiles>>,
+    logs: Option<LogFiles>,
 }
 
 #[derive(Debug, Default)]
@@ -72,7 +72,7 @@ impl NodeMachines {
     /// Gives `specs`, one for each node, the tracers that their faults need.
     ///
     /// # Errors
-    /// Why processes cannot be traced here.
+    /// Why processes cannot be traced here, or logs not be searched.
     pub(super) fn prepare(
         plan: &ClusterPlan,
         specs: &mut [NodeSpec],
@@ -82,6 +82,7 @@ impl NodeMachines {
     ) -> Result<Self, String> {
         let mut machines = BTreeMap::new();
         for ((node, site), spec) in plan.nodes.iter().zip(&plan.sites).zip(specs) {
+            let of_commands = spec.tracer.take().map(|(tracer, _)| tracer);
             let trace = |traced: Traced| {
                 let faults = match traced {
                     Traced { disk: true, .. } => "`power-loss` and `disk` need",
@@ -115,7 +116,7 @@ impl NodeMachines {
                 spec.id.clone(),
                 Machine {
                     dir: site.directory.clone().unwrap_or(dir),
-                    logs: LogFiles::watch(node, &roots, tracer.as_deref(), recorder),
+                    logs: LogFiles::watch(node, &roots, tracer.iter().chain(&of_commands), recorder)?,
                     roots,
                     tracing,
                     tracer,
@@ -207,11 +208,11 @@ impl NodeMachines {
     }
 
     /// The files of `node` that `forbid-in-log` names.
-    pub(super) fn logs(&self, node: &str) -> Option<&Arc<LogFiles>> {
+    pub(super) fn logs(&self, node: &str) -> Option<&LogFiles> {
         self.machines.get(node)?.logs.as_ref()
     }
 
-    pub(super) fn all_logs(&self) -> impl Iterator<Item = &Arc<LogFiles>> {
+    pub(super) fn all_logs(&self) -> impl Iterator<Item = &LogFiles> {
         self.machines.values().flat_map(|machine| &machine.logs)
     }
 

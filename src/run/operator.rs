@@ -119,7 +119,7 @@ impl RealOperator {
 
 impl Operator for RealOperator {
     fn begin(&mut self, node: &str, command: &Command, subject: Option<(&str, &str)>) -> Result<(), String> {
-        let RunContext { plan, situations, targets, runtime, .. } = &*self.shared;
+        let RunContext { plan, commands, situations, targets, runtime, .. } = &*self.shared;
         if command.is_request {
             let (performer, place) = targets
                 .place_of(node)
@@ -136,7 +136,7 @@ impl Operator for RealOperator {
         self.shared.assertions.before_start(&files::commands(node));
         let env =
             situations.render_anew(plan, node)?.map(|now| now.outside.unwrap_or(now.env)).unwrap_or_default();
-        self.shared.begin_command(node, Purpose::Fault, (argv, env)).map(drop)
+        commands.as_ref().ok_or("the workload has no commands")?.begin(node, Purpose::Fault, argv, env)
     }
 
     fn outcome(&mut self, node: &str) -> Option<CommandEnd> {

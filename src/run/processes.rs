@@ -27,6 +27,7 @@ use cluster::sandbox::Jail;
 use cluster::{Cluster, Launch, NodeEvent, NodeSpec};
 use histories::history::recorder::Recorder;
 use network::Network;
+use tracer::{Traced, Tracer};
 
 /// What processes are made of.
 pub(super) struct Surroundings<'a> {
@@ -118,7 +119,15 @@ pub(super) fn prepare(
                 Some(_) => SetupError::harness(error),
                 None => SetupError::Folder(error),
             })?;
+        // The commands beside a node inherit this tracer, since one of them may rotate its log. The node gets its own later.
+        let of_commands = node.traced.filter(|traced| traced.edits).and_then(|_| {
+            // If it cannot be had, neither can the node's, which says why.
+            let tracer =
+                tracer::probe(Traced::EDITS).map(|()| Tracer::start(&spec.id, Traced::EDITS, Vec::new()));
+            Some(tracer.ok()?.map(|tracer| (Arc::new(tracer), Traced::EDITS)))
+        });
         specs.push(NodeSpec {
+            tracer: of_commands.transpose().map_err(SetupError::harness)?,
             // In a private network it needs no guard.
             ports: if around.network.machine(&spec.id).is_some() { Vec::new() } else { node.ports.clone() },
             links: node.links.clone(),
@@ -132,7 +141,7 @@ pub(super) fn prepare(
     }
     let jobs = prepare_jobs(around, &mut hosts).map_err(SetupError::harness)?;
     let mut notes = around.backend.furnish(&plan.nodes).map_err(SetupError::harness)?;
-    // Before the nodes get their tracers: steps are not traced.
+    // Before the nodes get their tracers: faults of disks and clocks do not reach steps.
     let beside = specs.iter().zip(&plan.nodes).map(|(spec, node)| match &node.outside {
         Some(env) => Ok(NodeSpec { env: env.clone(), ..outside_its_image(spec) }),
         None => around.asserting(&files::commands(&spec.id), spec.clone()),

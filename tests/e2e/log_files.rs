@@ -10,7 +10,7 @@ seed = 7
 
 [cluster]
 nodes        = ["A"]
-command      = "sh node.sh {{ harness }} node lww --id {{ id }} --port {{ port }}"
+command      = "sh {{ dir }}/node.sh {{ harness }} node lww --id {{ id }} --port {{ port }}"
 copy         = "files"
 ready-within = "60s"
 
@@ -28,12 +28,12 @@ linearizability = "required"
 "#;
 const RULE: &str = "{ pattern = 'fatal', file = 'a.log' }";
 
-/// The node runs `script` at each start, in a folder that has `old.log` with a forbidden line of an earlier day.
+/// The node runs `script` at each start, in a folder that has `old.log` with the line `earlier`.
 fn run(script: &str, rule: &str, flags: &[&str]) -> Ended {
     let lab = Lab::new("logs");
     let files = lab.dir.path().join("files");
     fs::create_dir(&files).unwrap();
-    fs::write(files.join("old.log"), "fatal\n").unwrap();
+    fs::write(files.join("old.log"), "earlier\n").unwrap();
     fs::write(files.join("node.sh"), format!("set -e\n{script}\nexec \"$@\"")).unwrap();
     fs::write(lab.file(), WORKLOAD).unwrap();
     lab.run(&[&["--json", "--quiet", &format!("--set=cluster.forbid-in-log=[{rule}]")], flags].concat())
@@ -60,7 +60,10 @@ fn files_are_found_by_any_of_their_names_and_searched_with_exceptions() {
 }
 
 /// Each writes `$1` to its log, and at once takes it out again or makes it hard to see.
-const ERASURES: [&str; 9] = [
+const ERASURES: [&str; 12] = [
+    "printf $1 > a.log; echo fine! > a.log",
+    "exec 3> a.log; rm a.log; echo fine! > a.log; echo $1 >&3",
+    "seq 10000 20000 > a.log; echo $1 | dd of=a.log bs=6 seek=9 conv=notrunc; seq 10000 20000 1<> a.log",
     "echo $1 > a.log; echo fine! > a.log",
     "echo $1 > a.log; truncate -s 0 a.log; echo fine! >> a.log",
     "echo $1 > a.log; echo fine! 1<> a.log",
@@ -87,13 +90,36 @@ fn a_line_is_found_however_soon_the_node_erases_it() {
 }
 
 #[test]
-fn lines_from_before_the_run_do_not_count() {
+fn a_line_from_before_the_run_is_no_violation() {
     let rule = "{ pattern = 'fatal', file = 'old.log' }";
-    for (script, code) in
-        [("echo ok >> old.log", 0), ("echo fatal >> old.log", 1), ("echo fatal > old.log", 1), (":", 4)]
-    {
+    for (script, code) in [("echo ok >> old.log", 0), ("echo fatal >> old.log", 1), (":", 4)] {
         run(script, rule, &[]).expect_code(code);
     }
+    let ended = run("echo ok >> old.log", "{ pattern = 'earlier', file = 'old.log' }", &[]);
+    assert!(format!("{:?}", ended.expect_code(4)).contains("before the run"), "{ended:?}");
+}
+
+#[test]
+#[ignore = "slow tier: needs namespaces"]
+fn nor_is_one_in_a_file_that_the_node_shares_until_it_changes_it() {
+    let flags = [
+        "--unset=cluster.copy",
+        "--set=cluster.cwd=files",
+        "--set=cluster.command=sh node.sh {{ harness }} node lww --id A --port {{ port }}",
+    ];
+    for script in ["echo ok >> old.log", "mv old.log old.log.1; echo ok > old.log"] {
+        let ended = run(script, "{ pattern = 'earlier', file = 'old.log' }", &flags);
+        assert!(ended.expect_code(4).stdout.contains("before the run"), "{ended:?}");
+        run(script, "{ pattern = '^ok', file = 'old.log' }", &flags).expect_code(1);
+    }
+}
+
+#[test]
+#[ignore = "slow tier: needs python3"]
+fn a_log_that_is_mapped_makes_no_run_valid() {
+    let script =
+        "echo fine! > a.log; python3 -c \"import mmap, os; mmap.mmap(os.open('a.log', os.O_RDWR), 0)\"";
+    assert!(run(script, RULE, &[]).expect_code(4).stdout.contains("mapped into memory"));
 }
 
 #[test]
@@ -112,8 +138,11 @@ fn a_power_loss_neither_hides_a_line_nor_spoils_the_search() {
 }
 
 #[test]
-fn a_log_that_a_command_truncates_makes_no_run_valid() {
-    let flags = ["--set=fault=[{ at = '100ms', run = { node = 'A', command = 'truncate -s 0 a.log' } }]"];
-    run("echo fatal > a.log", RULE, &flags).expect_code(1);
-    assert!(run("echo ok > a.log", RULE, &flags).expect_code(4).stdout.contains("may have erased lines"));
+fn a_command_cannot_erase_a_line_either() {
+    for (word, code) in [("fatal", 1), ("right", 0)] {
+        let command = format!("sh -c 'echo {word} > a.log; truncate -s 0 a.log'");
+        let fault =
+            format!("--set=fault=[{{ at = '100ms', run = {{ node = 'A', command = {command:?} }} }}]");
+        run("echo ok > a.log", RULE, &[&fault]).expect_code(code);
+    }
 }

@@ -1,5 +1,6 @@
 //! What a tracer is asked to do.
 
+use std::ops::Range;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
@@ -44,6 +45,7 @@ impl Traced {
     pub const DISK: Self = Self { disk: true, clock: false, edits: false };
     pub const CLOCK: Self = Self { disk: false, clock: true, edits: false };
     pub const BOTH: Self = Self { disk: true, clock: true, edits: false };
+    pub const EDITS: Self = Self { disk: false, clock: false, edits: true };
 
     pub fn has_files(self) -> bool {
         self.disk || self.edits
@@ -53,10 +55,10 @@ impl Traced {
 /// A call that somebody who follows a growing file must know of in advance. Paths are as the node sees them.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Edit {
-    /// A file that exists is opened and kept as it is. `content` leads to it while the listener runs.
-    Reopens { path: PathBuf, content: PathBuf },
-    /// The bytes of a file from this offset on may be replaced or cut off.
-    Overwrites { path: PathBuf, from: u64 },
+    /// These bytes of a file may be replaced or cut off.
+    Overwrites { path: PathBuf, bytes: Range<u64> },
+    /// A file is mapped into memory, through which it can be overwritten at any time.
+    Maps(PathBuf),
     /// A regular file loses the first of these names, and gets the second if there is one.
     Unlinks(Vec<PathBuf>),
     /// Any file may gain or lose a name: a link or a folder changes, or the path cannot be resolved.

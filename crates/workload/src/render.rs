@@ -325,8 +325,16 @@ pub(super) fn check_command(
         true => &bases[..1],
         false => &bases[..],
     };
-    find_command(program, bases(Some(program)), path.as_deref())?;
-    check_script(&node.argv, bases(node.argv.get(1)), |name| is_own(cluster, &node.files, name))
+    // The node's directory is filled only when the run begins.
+    let in_dir = |word: &str| {
+        let name = Path::new(word).strip_prefix(&facts.dir).ok().and_then(Path::to_str);
+        name.is_some_and(|name| is_own(cluster, &node.files, name))
+    };
+    if !in_dir(program) {
+        find_command(program, bases(Some(program)), path.as_deref())?;
+    }
+    let finds = |name: &str| in_dir(name) || is_own(cluster, &node.files, name);
+    check_script(&node.argv, bases(node.argv.get(1)), finds)
 }
 
 /// The path of this executable, quoted for a command line.

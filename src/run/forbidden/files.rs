@@ -1,8 +1,9 @@
-//! Finds the log files of one node, and searches them before anything can take a line out of them.
+//! Searches the log files of one node, before anything can take a line out of them.
 
 use std::collections::btree_map::Entry;
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
+use std::ops::Range;
 use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -11,49 +12,46 @@ use std::time::{Duration, Instant};
 use parking_lot::Mutex;
 use tracer::{Edit, Tracer};
 
-use super::output::forbidden;
-use super::reader::{self, Mark, Reader};
-use super::symlinks::Symlinks;
+use super::finder::Finder;
+use super::reader::Reader;
 use crate::run::plan::NodePlan;
+use cluster::Forbidden;
+use histories::history::printed::ForbiddenLine;
 use histories::history::recorder::Recorder;
 use workload::LogRule;
-use workload::fault::tree::{self, Readable, Root};
+use workload::fault::tree::Root;
 
 /// How often files are read if nothing edits them.
 const PERIOD: Duration = Duration::from_secs(1);
+/// A node may go on writing to a log that was removed. Each holds a descriptor, so only those that grew last are followed.
+const MAX_REMOVED: usize = 32;
 
-pub struct LogFiles {
+/// A handle for the run and the node's tracers.
+#[derive(Clone)]
+pub struct LogFiles(Arc<Mutex<Logs>>);
+
+struct Logs {
     node: String,
-    /// Those that name files.
-    rules: Vec<LogRule>,
-    roots: Vec<Root>,
+    finder: Finder,
     recorder: Arc<Recorder>,
-    state: Mutex<State>,
-}
-
-#[derive(Default)]
-struct State {
-    /// By device and inode. A file that was a log once stays one until it is removed.
+    /// By device and inode. A file that was a log once stays one.
     logs: BTreeMap<(u64, u64), Log>,
-    /// The ends of the files that were there before the run, by their names.
-    old: Vec<(PathBuf, Mark)>,
-    links: Symlinks,
-    /// The rules, by their places, for which a file was written.
+    /// The rules, by their places, for which the node has written a file.
     met: BTreeSet<usize>,
     /// The number of [`Editing`]s.
     edits: usize,
-    last_search: Option<Instant>,
-    /// A link that a rule names and that leads out of the node's files, with its target.
-    stray: Option<(PathBuf, PathBuf)>,
-    /// Why a line may have been missed.
+    last_listing: Instant,
+    /// Why the search does not show the files to be free of forbidden lines.
     failure: Option<String>,
 }
 
 struct Log {
     reader: Reader,
     rules: BTreeSet<usize>,
-    /// As the node sees them, at the last search that found any.
+    /// All that it has had, as the node sees them. There is at least one.
     names: Vec<PathBuf>,
+    /// `None`: it is as it was before the run.
+    written: Option<Instant>,
 }
 
 impl Log {
@@ -63,213 +61,138 @@ impl Log {
     }
 }
 
-/// While it lasts, log files may be rewritten. They were searched when it began, and are again at its end.
-pub struct Editing(Arc<LogFiles>, Option<Edit>);
+/// While it lasts, log files may be rewritten. They were searched when it began. Without an edit, the harness changes them.
+pub struct Editing(LogFiles, Option<Edit>);
 
 impl Drop for Editing {
     fn drop(&mut self) {
-        let mut state = self.0.state.lock();
-        if let Some(Edit::Overwrites { path, from }) = &self.1 {
-            state.logs.values_mut().filter(|log| log.may_be(path)).for_each(|log| log.reader.rewind(*from));
+        let mut logs = self.0.0.lock();
+        match &self.1 {
+            // What a fault makes of a line is not the node's.
+            None => logs.logs.values_mut().for_each(|log| log.reader.go_to(u64::MAX)),
+            Some(Edit::Overwrites { path, bytes }) => logs.read_again(path, bytes),
+            Some(Edit::Unlinks(paths)) => logs.find(&paths[1..]),
+            Some(_) => logs.find_all(),
         }
-        self.0.search_in(&mut state, false);
-        state.edits -= 1;
+        logs.edits -= 1;
     }
 }
 
-/// The paths by which a pattern may mean a file: its own and those through links, also before a rotation.
-fn names(path: &Path, links: &Symlinks) -> Vec<PathBuf> {
-    const SEPARATORS: [char; 3] = ['.', '-', '_'];
-    let mut names = links.names(path);
-    for name in names.clone() {
-        // Rotation appends a number or a date.
-        let text = name.to_string_lossy();
-        let stem =
-            text.trim_end_matches(|letter: char| letter.is_ascii_digit() || SEPARATORS.contains(&letter));
-        names.push(stem.into());
-        // A link to `out` says nothing of `out2`.
-        if let Some(at) = text[stem.len()..].find(SEPARATORS) {
-            names.extend(links.names(text[..stem.len() + at].as_ref()));
-        }
-    }
-    names
+/// The first match of each rule, of those with these places, in what `read` searches.
+fn matches(
+    (rules, places): (&[LogRule], &BTreeSet<usize>),
+    read: impl FnOnce(&Forbidden) -> io::Result<()>,
+) -> io::Result<Vec<ForbiddenLine>> {
+    let (tell, told) = std::sync::mpsc::channel();
+    let patterns = places.iter().map(|place| rules[*place].pattern.clone()).collect();
+    read(&Forbidden { patterns, listener: Box::new(move |line| _ = tell.send(line)) })?;
+    Ok(told.try_iter().collect())
+}
+
+fn stale(node: &str, name: &Path, line: &ForbiddenLine) -> String {
+    format!(
+        "{} of {node} had a line that matches `{}` before the run, which could not be told from a new one; remove that file",
+        name.display(),
+        line.pattern
+    )
 }
 
 impl LogFiles {
     /// Must be called before the node's first start, when its files are in place. `None`: no rule names a file.
-    pub fn watch(
+    ///
+    /// # Errors
+    /// A log has a forbidden line already.
+    pub fn watch<'a>(
         node: &NodePlan,
         roots: &[Root],
-        tracer: Option<&Tracer>,
+        tracers: impl Iterator<Item = &'a Arc<Tracer>>,
         recorder: &Arc<Recorder>,
-    ) -> Option<Arc<Self>> {
-        let rules: Vec<LogRule> = node.forbid_in_log.iter().filter(|it| it.file.is_some()).cloned().collect();
-        let tracer = tracer.filter(|_| !rules.is_empty())?;
-        let (node, recorder) = (node.process.id.clone(), Arc::clone(recorder));
-        let files = Arc::new(Self { node, rules, roots: roots.to_vec(), recorder, state: Mutex::default() });
-        {
-            let mut state = files.state.lock();
-            for (path, name) in files.list(&mut state) {
-                if !files.rules_for(&name, &state.links).is_empty() {
-                    state.old.extend(old_end(&path).map(|mark| (name, mark)));
-                }
+    ) -> Result<Option<Self>, String> {
+        let rules = Vec::from_iter(node.forbid_in_log.iter().filter(|rule| rule.file.is_some()).cloned());
+        if rules.is_empty() {
+            return Ok(None);
+        }
+        let originals = node.process.container.as_ref().map_or("/".into(), |it| it.image.root.clone());
+        let mut logs = Logs {
+            node: node.process.id.clone(),
+            finder: Finder::new(rules, roots.to_vec(), originals),
+            recorder: Arc::clone(recorder),
+            logs: BTreeMap::new(),
+            met: BTreeSet::new(),
+            edits: 0,
+            last_listing: Instant::now(),
+            failure: None,
+        };
+        logs.find_all();
+        for Log { reader, rules, names, written } in logs.logs.values_mut() {
+            let old = matches((&logs.finder.rules, rules), |forbidden| reader.read(forbidden, 0.0, true));
+            if let Some(line) = old.unwrap_or_default().first() {
+                return Err(stale(&logs.node, &names[0], line));
             }
+            *written = None;
         }
-        let listener = Arc::clone(&files);
-        tracer.report_edits(Box::new(move |edit| Some(Box::new(listener.before(edit)?))));
-        Some(files)
-    }
-
-    /// For a change of the node's files that its tracer does not see.
-    pub fn edit(self: &Arc<Self>) -> Editing {
-        self.begin(&mut self.state.lock(), None)
-    }
-
-    fn begin(self: &Arc<Self>, state: &mut State, edit: Option<Edit>) -> Editing {
-        self.search_in(state, false);
-        state.edits += 1;
-        Editing(Arc::clone(self), edit)
-    }
-
-    /// A search lists all files of the node, so the edits of its data must not cause one.
-    fn before(self: &Arc<Self>, edit: Edit) -> Option<Editing> {
-        let mut state = self.state.lock();
-        let is_known = |state: &State, path: &Path| state.logs.values().any(|log| log.may_be(path));
-        let may_be_log = |path: &PathBuf| {
-            is_known(&state, path)
-                || state.links.may_lead_to(path)
-                || !self.rules_for(path, &state.links).is_empty()
-        };
-        let matters = match &edit {
-            Edit::Reopens { path, .. } => !is_known(&state, path) && may_be_log(path),
-            Edit::Overwrites { path, .. } => may_be_log(path),
-            Edit::Unlinks(paths) => paths.iter().any(may_be_log),
-            Edit::Relinks => true,
-        };
-        let editing = matters.then(|| self.begin(&mut state, Some(edit.clone())))?;
-        // A file of an image becomes one of the node's own when it is opened, with all its old lines.
-        if let Edit::Reopens { path, content } = edit
-            && !is_known(&state, &path)
-            && state.old.iter().all(|(known, _)| *known != path)
-        {
-            state.old.extend(old_end(&content).map(|mark| (path, mark)));
+        let files = Self(Arc::new(Mutex::new(logs)));
+        for (tracer, files) in tracers.map(|tracer| (tracer, files.clone())) {
+            tracer.report_edits(Box::new(move |edit| Some(Box::new(files.before(edit)?))));
         }
-        Some(editing)
+        Ok(Some(files))
+    }
+
+    /// For a fault that changes the files of the node while it is down.
+    pub fn edit(&self) -> Editing {
+        self.search(true);
+        self.0.lock().edits += 1;
+        Editing(self.clone(), None)
+    }
+
+    fn before(&self, edit: Edit) -> Option<Editing> {
+        let mut logs = self.0.lock();
+        let paths = match &edit {
+            Edit::Overwrites { path, .. } | Edit::Maps(path) => std::slice::from_ref(path),
+            Edit::Unlinks(paths) => paths,
+            Edit::Relinks => &[],
+        };
+        let is_known = |logs: &Logs, path: &Path| logs.logs.values().any(|log| log.may_be(path));
+        match paths.iter().any(|path| is_known(&logs, path) || logs.finder.may_be_log(path)) {
+            true => logs.find(paths),
+            false if paths.is_empty() => logs.find_all(),
+            false => return None,
+        }
+        if let Edit::Maps(path) = &edit {
+            if is_known(&logs, path) {
+                logs.fail(path, &"it is mapped into memory, where lines can be overwritten unseen");
+            }
+            return None;
+        }
+        // A line without an end will get none.
+        logs.read(|log| {
+            matches!(&edit, Edit::Overwrites { path, bytes } if log.may_be(path) && log.reader.would_lose(bytes))
+        });
+        logs.edits += 1;
+        Some(Editing(self.clone(), Some(edit)))
     }
 
     pub fn poll(&self) {
-        let mut state = self.state.lock();
-        if state.last_search.is_none_or(|last| last.elapsed() >= PERIOD) {
-            self.search_in(&mut state, false);
+        if self.0.lock().last_listing.elapsed() >= PERIOD {
+            self.search(false);
         }
     }
 
     /// Searches what is new. `has_ended`: no line will be completed.
     pub fn search(&self, has_ended: bool) {
-        self.search_in(&mut self.state.lock(), has_ended);
-    }
-
-    fn rules_for(&self, path: &Path, links: &Symlinks) -> BTreeSet<usize> {
-        let names = names(path, links);
-        let is_meant = |rule: &LogRule| rule.file.iter().any(|it| names.iter().any(|name| it.matches(name)));
-        (0..self.rules.len()).filter(|place| is_meant(&self.rules[*place])).collect()
-    }
-
-    /// The node's regular files. Its links go into `state`.
-    fn list(&self, state: &mut State) -> Vec<Root> {
-        let Readable { files, links } = tree::readable(&self.roots).unwrap_or_else(|error| {
-            state.failure = Some(format!("the files of {} could not be searched: {error}", self.node));
-            Readable::default()
-        });
-        let links = Symlinks(links.into_iter().collect());
-        let patterns = self.rules.iter().flat_map(|rule| &rule.file);
-        let stray = links.leading_out().find(|(link, target)| {
-            names(link, &links).iter().any(|name| patterns.clone().any(|pattern| pattern.leads_through(name)))
-                && !files.iter().any(|(_, name)| name.starts_with(target))
-        });
-        state.stray = stray.map(|(link, target)| (link.clone(), target));
-        state.links = links;
-        files
-    }
-
-    fn search_in(&self, state: &mut State, has_ended: bool) {
-        let failure = |name: &Path, why: &dyn std::fmt::Display| {
-            Some(format!("{} of {} could not be searched: {why}", name.display(), self.node))
-        };
-        let mut named = BTreeSet::new();
-        for (path, name) in self.list(state) {
-            match self.follow(state, &path, &name, &mut named) {
-                Err(error) if error.kind() != io::ErrorKind::NotFound => {
-                    state.failure = failure(&name, &error)
-                }
-                _ => {}
-            }
-        }
-        let now = self.recorder.elapsed().as_secs_f64();
-        state.logs.retain(|_, Log { reader, rules, names }| {
-            if reader.is_rewritten() {
-                reader.rewind(0);
-                if state.edits == 0 {
-                    let why = "it was truncated or overwritten by a command or through a mapping, which may have erased lines unseen";
-                    state.failure = failure(&names[0], &why);
-                }
-            }
-            let is_removed = reader.is_removed();
-            let forbidden = forbidden(&self.node, rules.iter().map(|at| &self.rules[*at]), &self.recorder);
-            if let Err(error) = reader.read(&forbidden, now, has_ended || is_removed) {
-                state.failure = failure(&names[0], &error);
-            }
-            if reader.is_written() {
-                state.met.extend(rules.iter());
-            }
-            !is_removed
-        });
-        state.last_search = Some(Instant::now());
-    }
-
-    /// Notes the file at `path`, if it is a log. `named`: the logs that this search has come across.
-    fn follow(
-        &self,
-        state: &mut State,
-        path: &Path,
-        name: &Path,
-        named: &mut BTreeSet<(u64, u64)>,
-    ) -> io::Result<()> {
-        let (about, rules) = (path.symlink_metadata()?, self.rules_for(name, &state.links));
-        let inode = (about.dev(), about.ino());
-        let log = match state.logs.entry(inode) {
-            Entry::Occupied(known) => known.into_mut(),
-            Entry::Vacant(_) if rules.is_empty() => return Ok(()),
-            Entry::Vacant(place) => {
-                let file = reader::open(path)?;
-                // The node may just have put another file there, which the next search finds.
-                if file.metadata()?.ino() != inode.1 {
-                    return Ok(());
-                }
-                let old = state.old.iter().filter(|(old, _)| old.ends_with(name)).map(|(_, mark)| mark);
-                place.insert(Log {
-                    reader: Reader::new(file, old),
-                    rules: BTreeSet::new(),
-                    names: Vec::new(),
-                })
-            }
-        };
-        if named.insert(inode) {
-            log.names.clear();
-        }
-        log.names.push(name.to_owned());
-        log.rules.extend(rules);
-        Ok(())
+        let mut logs = self.0.lock();
+        logs.find_all();
+        logs.read(|_| has_ended);
     }
 
     /// Searches the files of all nodes a last time. The error says why that has not shown them to be free of forbidden lines.
-    pub fn conclude(all: &[&Arc<Self>]) -> Result<(), String> {
+    pub fn conclude(all: &[&Self]) -> Result<(), String> {
         all.iter().for_each(|files| files.search(true));
         let (mut asked, mut met) = (BTreeSet::new(), BTreeSet::new());
         for files in all {
-            let (state, node) = (files.state.lock(), &files.node);
-            state.failure.clone().map_or(Ok(()), Err)?;
-            if let Some((link, target)) = &state.stray {
+            let Logs { node, finder, met: places, failure, .. } = &*files.0.lock();
+            failure.clone().map_or(Ok(()), Err)?;
+            if let Some((link, target)) = &finder.stray {
                 return Err(format!(
                     "{} of {node}, which `forbid-in-log` names, was not searched: it is a symbolic link to {}, where {node} has \
                      written no file of its own; without `file`, its output is searched",
@@ -278,8 +201,8 @@ impl LogFiles {
                 ));
             }
             let pattern = |rule: &LogRule| rule.file.as_ref().map(ToString::to_string);
-            asked.extend(files.rules.iter().filter(|rule| !rule.is_optional).filter_map(pattern));
-            met.extend(state.met.iter().filter_map(|place| pattern(&files.rules[*place])));
+            asked.extend(finder.rules.iter().filter(|rule| !rule.is_optional).filter_map(pattern));
+            met.extend(places.iter().filter_map(|place| pattern(&finder.rules[*place])));
         }
         asked.difference(&met).next().map_or(Ok(()), |file| {
             Err(format!("no node has written a file {file}, which `forbid-in-log` names; `optional = true` there allows that"))
@@ -287,6 +210,112 @@ impl LogFiles {
     }
 }
 
-fn old_end(path: &Path) -> Option<Mark> {
-    Mark::at_end(&reader::open(path).ok()?).ok()
+impl Logs {
+    fn fail(&mut self, name: &Path, why: &dyn std::fmt::Display) {
+        self.failure = Some(format!("{} of {} could not be searched: {why}", name.display(), self.node));
+    }
+
+    fn find_all(&mut self) {
+        self.last_listing = Instant::now();
+        match self.finder.list() {
+            Ok(files) => files.iter().for_each(|file| self.follow(file)),
+            Err(error) => self.fail("the files".as_ref(), &error),
+        }
+    }
+
+    /// Follows the files at these paths, of which the first exists. A listing of all files at each rotation would slow the node down.
+    fn find(&mut self, paths: &[PathBuf]) {
+        for (place, path) in paths.iter().enumerate() {
+            match self.finder.locate(path) {
+                Some(file) => self.follow(&file),
+                None if place == 0 => return self.find_all(),
+                None => {}
+            }
+        }
+    }
+
+    /// Notes the file, if it is a log.
+    fn follow(&mut self, file: &Root) {
+        match self.try_follow(file) {
+            Err(error) if error.kind() != io::ErrorKind::NotFound => self.fail(&file.1, &error),
+            _ => {}
+        }
+    }
+
+    fn try_follow(&mut self, (path, name): &Root) -> io::Result<()> {
+        let (about, rules) = (path.symlink_metadata()?, self.finder.rules_for(name));
+        let log = match self.logs.entry((about.dev(), about.ino())) {
+            Entry::Occupied(known) => known.into_mut(),
+            Entry::Vacant(_) if rules.is_empty() => return Ok(()),
+            Entry::Vacant(place) => {
+                let reader = Reader::open(path)?;
+                // The node may just have put another file there, which the next search finds.
+                if reader.inode()? != *place.key() {
+                    return Ok(());
+                }
+                place.insert(Log {
+                    reader,
+                    rules: BTreeSet::new(),
+                    names: Vec::new(),
+                    written: Some(Instant::now()),
+                })
+            }
+        };
+        if !log.names.contains(name) {
+            log.names.push(name.clone());
+        }
+        log.rules.extend(rules);
+        Ok(())
+    }
+
+    /// Searches what is new in the logs that are known. `is_final`: whether the last line of one will not be completed.
+    fn read(&mut self, is_final: impl Fn(&Log) -> bool) {
+        let mut logs = std::mem::take(&mut self.logs);
+        let removed = logs.iter().filter(|(_, log)| log.reader.is_removed());
+        let removed = histories::sorted(removed.map(|(inode, log)| (log.written, *inode)));
+        let dropped = &removed[..removed.len().saturating_sub(MAX_REMOVED)];
+        logs.retain(|inode, log| {
+            if log.reader.is_rewritten() {
+                log.reader.go_to(0);
+                if self.edits == 0 {
+                    self.fail(&log.names[0], &"something that is not traced has rewritten it");
+                }
+            }
+            let is_dropped = dropped.iter().any(|(_, other)| other == inode);
+            let is_final = is_dropped || is_final(log);
+            self.record(log, |reader, forbidden, now| reader.read(forbidden, now, is_final));
+            !is_dropped
+        });
+        self.logs = logs;
+    }
+
+    fn read_again(&mut self, path: &Path, bytes: &Range<u64>) {
+        let mut logs = std::mem::take(&mut self.logs);
+        for log in logs.values_mut().filter(|log| log.may_be(path) && !log.reader.is_removed()) {
+            log.written = Some(Instant::now());
+            self.record(log, |reader, forbidden, now| reader.read_again(bytes, forbidden, now));
+        }
+        self.logs = logs;
+    }
+
+    /// Records the forbidden lines that `read` finds in `log`.
+    fn record(&mut self, log: &mut Log, read: impl FnOnce(&mut Reader, &Forbidden, f64) -> io::Result<()>) {
+        let (before, now) = (log.reader.searched(), self.recorder.elapsed().as_secs_f64());
+        let found = matches((&self.finder.rules, &log.rules), |it| read(&mut log.reader, it, now));
+        if log.reader.searched() != before {
+            log.written = Some(Instant::now());
+        }
+        self.met.extend(log.rules.iter().filter(|_| log.written.is_some()));
+        for line in found.map_err(|error| self.fail(&log.names[0], &error)).unwrap_or_default() {
+            let has_line = |original: &PathBuf| {
+                let read = |forbidden: &Forbidden| Reader::open(original)?.read(forbidden, now, true);
+                let old = matches((&self.finder.rules, &log.rules), read).unwrap_or_default();
+                old.iter().any(|old| old.pattern == line.pattern)
+            };
+            match log.names.iter().find(|name| self.finder.originals(name).iter().any(has_line)) {
+                Some(name) => self.failure = Some(stale(&self.node, name, &line)),
+                None => _ = self.recorder.forbidden(&self.node, &line),
+            }
+        }
+    }
 }

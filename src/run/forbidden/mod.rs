@@ -1,6 +1,7 @@
 //! Searches the nodes' output and their log files for the lines that `forbid-in-log` forbids.
 
 mod files;
+mod finder;
 mod output;
 mod reader;
 mod symlinks;

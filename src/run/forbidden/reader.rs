@@ -2,6 +2,7 @@
 
 use std::fs::File;
 use std::io::{self, BufRead as _, BufReader, Read as _, Seek as _, SeekFrom};
+use std::ops::Range;
 use std::os::unix::fs::{FileExt as _, MetadataExt as _, OpenOptionsExt as _};
 use std::path::Path;
 
@@ -9,90 +10,100 @@ use cluster::{Forbidden, Search};
 
 /// A longer line is searched in parts of this many bytes.
 const PART_BYTES: u64 = 1 << 16;
-/// So many bytes before a place tell whether the file was written anew.
+/// So many bytes before the place that was reached tell whether the file was written anew.
 const TAIL_BYTES: u64 = 256;
-
-/// A place in a file, with the bytes before it.
-#[derive(Clone, Debug, Default)]
-pub(super) struct Mark {
-    offset: u64,
-    tail: Vec<u8>,
-}
-
-impl Mark {
-    fn at(file: &File, offset: u64) -> io::Result<Self> {
-        let mut tail = vec![0; offset.min(TAIL_BYTES) as usize];
-        file.read_exact_at(&mut tail, offset.saturating_sub(TAIL_BYTES))?;
-        Ok(Self { offset, tail })
-    }
-
-    pub fn at_end(file: &File) -> io::Result<Self> {
-        Self::at(file, file.metadata()?.len())
-    }
-
-    fn is_in(&self, file: &File) -> bool {
-        Self::at(file, self.offset).is_ok_and(|now| now.tail == self.tail)
-    }
-}
-
-pub(super) fn open(path: &Path) -> io::Result<File> {
-    let with =
-        |more| File::options().read(true).custom_flags(libc::O_NOFOLLOW | libc::O_NONBLOCK | more).open(path);
-    // The time of access tells whether the node has read a damaged file. Only the owner and root may leave it as it is.
-    #[cfg(target_os = "linux")]
-    if let Ok(file) = with(libc::O_NOATIME) {
-        return Ok(file);
-    }
-    with(0)
-}
 
 #[derive(Debug)]
 pub(super) struct Reader {
     /// It stays open, so that the file is followed under any later name.
     file: File,
-    /// The end of what it had before the run, which no node of this run has written.
-    old: Option<Mark>,
     /// The end of the last line, or part of one, that was searched.
-    searched: Mark,
+    searched: u64,
+    tail: Vec<u8>,
     search: Search,
 }
 
 impl Reader {
-    /// `old`: the ends of files that had its name before the run.
-    pub fn new<'a>(file: File, old: impl IntoIterator<Item = &'a Mark>) -> Self {
-        let old = old.into_iter().find(|mark| mark.is_in(&file)).cloned();
-        Self { searched: old.clone().unwrap_or_default(), old, file, search: Search::default() }
+    pub fn open(path: &Path) -> io::Result<Self> {
+        let flags = libc::O_NOFOLLOW | libc::O_NONBLOCK;
+        let with = |flags| File::options().read(true).custom_flags(flags).open(path);
+        // The time of access tells whether the node has read a damaged file. Only the owner and root may leave it as it is.
+        #[cfg(target_os = "linux")]
+        let file = with(flags | libc::O_NOATIME).or_else(|_| with(flags))?;
+        #[cfg(not(target_os = "linux"))]
+        let file = with(flags)?;
+        Ok(Self { file, searched: 0, tail: Vec::new(), search: Search::default() })
     }
 
-    pub fn is_written(&self) -> bool {
-        self.old.as_ref().is_none_or(|old| self.file.metadata().is_ok_and(|about| about.len() > old.offset))
+    /// Its device and number.
+    pub fn inode(&self) -> io::Result<(u64, u64)> {
+        self.file.metadata().map(|about| (about.dev(), about.ino()))
+    }
+
+    pub fn searched(&self) -> u64 {
+        self.searched
     }
 
     pub fn is_removed(&self) -> bool {
         self.file.metadata().is_ok_and(|about| about.nlink() == 0)
     }
 
-    /// Whether what was searched is no longer in its place.
-    pub fn is_rewritten(&self) -> bool {
-        !self.searched.is_in(&self.file)
+    /// Up to `most` bytes before `offset`; none if the file is shorter.
+    fn before(&self, offset: u64, most: u64) -> Vec<u8> {
+        let mut bytes = vec![0; offset.min(most) as usize];
+        self.file.read_exact_at(&mut bytes, offset.saturating_sub(most)).map_or(Vec::new(), |()| bytes)
     }
 
-    /// Has the file searched anew, if the bytes from `offset` on were searched already.
-    pub fn rewind(&mut self, offset: u64) {
-        if offset < self.searched.offset {
-            self.old.take_if(|old| !old.is_in(&self.file));
-            (self.searched, self.search) = (self.old.clone().unwrap_or_default(), Search::default());
-        }
+    /// Whether what was searched is no longer in its place.
+    pub fn is_rewritten(&self) -> bool {
+        self.searched > 0 && (self.tail.is_empty() || self.before(self.searched, TAIL_BYTES) != self.tail)
+    }
+
+    /// Whether a change of these bytes takes away a part of what has not been searched.
+    pub fn would_lose(&self, bytes: &Range<u64>) -> bool {
+        let (start, mut first) = (bytes.start.max(self.searched), [0]);
+        start < bytes.end && self.file.read_exact_at(&mut first, start).is_ok() && first != [0]
+    }
+
+    /// Goes on at `offset`, or at the end if the file is shorter.
+    pub fn go_to(&mut self, offset: u64) {
+        self.search = Search::default();
+        self.reach(offset.min(self.file.metadata().map_or(0, |about| about.len())));
+    }
+
+    fn reach(&mut self, offset: u64) {
+        (self.searched, self.tail) = (offset, self.before(offset, TAIL_BYTES));
     }
 
     /// Searches what is new. `is_final`: the last line will not be completed.
     pub fn read(&mut self, forbidden: &Forbidden, at_s: f64, is_final: bool) -> io::Result<()> {
-        let (mut offset, mut searched) = (self.searched.offset, self.searched.offset);
+        self.read_until(u64::MAX, forbidden, at_s, is_final)
+    }
+
+    /// Searches the lines again in which these bytes were replaced or cut off.
+    pub fn read_again(&mut self, bytes: &Range<u64>, forbidden: &Forbidden, at_s: f64) -> io::Result<()> {
+        let reached = self.searched;
+        if bytes.start >= reached {
+            return Ok(());
+        }
+        let in_line =
+            self.before(bytes.start, PART_BYTES).iter().rev().take_while(|it| **it != b'\n').count();
+        self.go_to(bytes.start - in_line as u64);
+        if bytes.end < reached {
+            self.read_until(bytes.end, forbidden, at_s, false)?;
+            self.reach(reached.max(self.searched));
+        }
+        Ok(())
+    }
+
+    /// Stops after the line that has the byte at `last`.
+    fn read_until(&mut self, last: u64, forbidden: &Forbidden, at_s: f64, is_final: bool) -> io::Result<()> {
+        let (mut offset, mut searched) = (self.searched, self.searched);
         // A node may write faster than this reads.
         let length = self.file.metadata()?.len().saturating_sub(offset);
         (&self.file).seek(SeekFrom::Start(offset))?;
         let (mut lines, mut part, mut text) = (BufReader::new((&self.file).take(length)), vec![], vec![]);
-        while (&mut lines).take(PART_BYTES).read_until(b'\n', &mut part)? > 0 {
+        while searched <= last && (&mut lines).take(PART_BYTES).read_until(b'\n', &mut part)? > 0 {
             // Zeros are a hole, or space that was reserved for later lines.
             let end = part.iter().rposition(|byte| *byte != 0).map_or(0, |at| at + 1);
             text.extend(part.iter().filter(|byte| **byte != 0));
@@ -107,10 +118,8 @@ impl Reader {
             offset += part.len() as u64;
             part.clear();
         }
-        // If the file has shrunk meanwhile, the mark is in no file, and the next search notices that.
-        if searched > self.searched.offset {
-            self.searched =
-                Mark::at(&self.file, searched).unwrap_or(Mark { offset: searched, tail: Vec::new() });
+        if searched > self.searched {
+            self.reach(searched);
         }
         Ok(())
     }

@@ -1,6 +1,7 @@
 //! Tells a listener of the calls that do more to a file than append to it, before they are carried out.
 
 use std::collections::HashMap;
+use std::ops::Range;
 use std::path::PathBuf;
 
 use super::calls::{self, FileCall, Name, NameCall, Request, Write};
@@ -25,24 +26,17 @@ impl Edits {
         let tid = call.tid;
         // A call that was held back or skipped may have ended unseen.
         self.on_end(tid);
-        let tell = |edit: Option<Edit>| edit.and_then(&self.listener);
-        let waiting = match calls::decode(call) {
-            Some(FileCall::Write(write)) => vec![tell(of_write(tid, &write))],
-            Some(FileCall::Resize { fd, size }) => vec![tell(of_descriptor(tid, fd, |_| size))],
-            Some(FileCall::Allocate { fd, mode, start, .. }) if mode & !libc::FALLOC_FL_KEEP_SIZE != 0 => {
-                vec![tell(of_descriptor(tid, fd, |_| start))]
-            }
+        let edits = match calls::decode(call) {
             Some(FileCall::Submit(requests)) => {
                 let edit = |request: &Request| match request {
                     Request::Write { write, .. } => of_write(tid, write),
                     _ => None,
                 };
-                requests.iter().map(edit).map(tell).collect()
+                requests.iter().filter_map(edit).collect()
             }
-            Some(FileCall::Name(call)) => vec![self.on_name(tid, &call)],
-            _ => return false,
+            call => Vec::from_iter(call.and_then(|call| self.edit(tid, call))),
         };
-        let waiting = Vec::from_iter(waiting.into_iter().flatten());
+        let waiting = Vec::from_iter(edits.into_iter().filter_map(&self.listener));
         let is_awaited = !waiting.is_empty();
         if is_awaited {
             self.running.insert(tid, waiting);
@@ -55,40 +49,47 @@ impl Edits {
         self.running.remove(&tid);
     }
 
-    fn on_name(&self, tid: Tid, call: &NameCall) -> Option<Box<dyn Send>> {
-        // `size` is `None` if the file keeps its content.
-        let opens = |name: Option<Name>, size: Option<u64>| {
-            let Some(place) = name.and_then(|name| self.view.target(tid, name)) else {
-                return size.and_then(|_| (self.listener)(Edit::Relinks));
-            };
-            let about = place.look().ok()?.filter(|about| about.is_file())?;
-            let path = place.path.clone();
-            (self.listener)(match size {
-                Some(from) if from < about.len() => Edit::Overwrites { path, from },
-                Some(_) => return None,
-                None => Edit::Reopens { path, content: place.reach() },
-            })
+    fn edit(&self, tid: Tid, call: FileCall) -> Option<Edit> {
+        let place = |name| self.view.place(tid, name);
+        match call {
+            FileCall::Write(write) => of_write(tid, &write),
+            FileCall::Resize { fd, size } => overwrites(tid, fd, |_| size..u64::MAX),
+            FileCall::Allocate { fd, mode, start, .. } if mode & !libc::FALLOC_FL_KEEP_SIZE != 0 => {
+                overwrites(tid, fd, |_| start..u64::MAX)
+            }
+            // A mapping for reading can be made writable later.
+            FileCall::Map { fd } | FileCall::MapToRead { fd } => {
+                let opened = Opened::find(tid, fd).ok()?.filter(Opened::is_writable)?;
+                path_of(tid, &opened.link).ok().map(Edit::Maps)
+            }
+            FileCall::Name(NameCall::Open { name, flags }) if flags & libc::O_TRUNC != 0 => {
+                self.cut(tid, name, 0)
+            }
+            FileCall::Name(NameCall::Truncate { name, size }) => self.cut(tid, Some(name), size),
+            FileCall::Name(NameCall::MakeOther(_) | NameCall::Link { .. }) => Some(Edit::Relinks),
+            FileCall::Name(NameCall::Remove(name)) => of_names(&[place(name)]),
+            FileCall::Name(NameCall::Rename { from, to, .. }) => of_names(&[place(from), place(to)]),
+            _ => None,
+        }
+    }
+
+    fn cut(&self, tid: Tid, name: Option<Name>, size: u64) -> Option<Edit> {
+        let Some(place) = name.and_then(|name| self.view.target(tid, name)) else {
+            return Some(Edit::Relinks);
         };
-        let place = |name: &Name| self.view.place(tid, *name);
-        (self.listener)(match call {
-            NameCall::Open { name, flags } => return opens(*name, (flags & libc::O_TRUNC != 0).then_some(0)),
-            NameCall::Truncate { name, size } => return opens(Some(*name), Some(*size)),
-            NameCall::MakeFolder(_) => return None,
-            NameCall::MakeOther(_) | NameCall::Link { .. } => Edit::Relinks,
-            NameCall::Remove(name) => of_names(&[place(name)])?,
-            NameCall::Rename { from, to, .. } => of_names(&[place(from), place(to)])?,
-        })
+        place.look().ok()?.filter(|about| about.is_file() && size < about.len())?;
+        Some(Edit::Overwrites { path: place.path, bytes: size..u64::MAX })
     }
 }
 
 fn of_write(tid: Tid, write: &Write) -> Option<Edit> {
-    of_descriptor(tid, write.fd, |opened| write.start(opened))
+    overwrites(tid, write.fd, |opened| write.start(opened)..write.start(opened).saturating_add(write.length))
 }
 
-fn of_descriptor(tid: Tid, fd: libc::c_int, start: impl Fn(&Opened) -> u64) -> Option<Edit> {
+fn overwrites(tid: Tid, fd: libc::c_int, bytes: impl Fn(&Opened) -> Range<u64>) -> Option<Edit> {
     let opened = Opened::find(tid, fd).ok()??;
-    let from = Some(start(&opened)).filter(|from| *from < opened.about.len())?;
-    Some(Edit::Overwrites { path: path_of(tid, &opened.link).ok()?, from })
+    let bytes = Some(bytes(&opened)).filter(|bytes| bytes.start < opened.about.len())?;
+    Some(Edit::Overwrites { path: path_of(tid, &opened.link).ok()?, bytes })
 }
 
 /// Of the removal of one name, or a rename from one to another.

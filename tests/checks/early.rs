@@ -107,11 +107,10 @@ fn the_same_holds_for_a_corpus_of_real_runs() {
                 asked.iter().map(|(name, mode)| (&**name, CheckMode::from_name(mode).unwrap())).collect();
             told += usize::from(first_proof(&folder.display().to_string(), &text, &asked, 6).is_some());
             let stored = Results::read(&folder).unwrap();
-            let again =
-                Command::new(env!("CARGO_BIN_EXE_harness")).args(["check", "--json"]).arg(&folder).output();
-            let again: Results = serde_json::from_slice(&again.unwrap().stdout).unwrap();
+            let again = Command::new(env!("CARGO_BIN_EXE_harness")).arg("check").arg(&folder).output();
+            let is_same = again.unwrap().status.code() == Some(stored.exit_code.into());
             // What went wrong beside the history, such as a node that did not start, is not in it.
-            assert!(!stored.failures.is_empty() || stored.verdict == again.verdict, "{}", folder.display());
+            assert!(!stored.failures.is_empty() || is_same, "{}", folder.display());
             runs += 1;
             continue;
         }

@@ -38,6 +38,22 @@ fn a_proof_about_clocks_has_the_message_that_brought_the_timestamp_and_no_later_
 }
 
 #[test]
+fn a_diagram_of_final_states_has_the_last_delete_and_the_fault_after_it() {
+    let mut history = history();
+    history.ops.splice(1..5, [op(402, 1, "A", "delete", 0, 2_500), snapshot(2000, 6, "A", None)]);
+    history.ops[1].value = Value::Nil;
+    let (key, faults) = (Some("k3".into()), vec![history.faults[0].describe()]);
+    let violation =
+        Violation { kind: "diverged", key, faults, ops: vec![2000, 2002], ..Violation::default() };
+    let mut results = diverged_runs();
+    results.checks[0].violations =
+        vec![crate::violation_row::row(&Run::new(&history), &violation, String::new())];
+    let (_, svg) =
+        page::pictures(&results, &RunFiles { history: Some(&history), ..RunFiles::default() }).remove(0);
+    assert!(svg.contains(">delete") && svg.contains(">kill B<"), "{svg}");
+}
+
+#[test]
 fn the_page_contains_the_results() {
     let html = page::render(&diverged_runs(), &RunFiles::default());
     let body = body(&html);

@@ -90,6 +90,21 @@ fn a_line_is_found_however_soon_the_node_erases_it() {
 }
 
 #[test]
+fn a_line_that_races_a_truncation_makes_no_run_valid() {
+    let script = |word| {
+        format!(
+            ": > a.log; (until [ -e done ]; do : > a.log; done) & \
+             for line in $(seq 50) {word}; do echo $line >> a.log; done; touch done; wait"
+        )
+    };
+    for _ in 0..5 {
+        let ended = run(&script("fatal"), RULE, &[]);
+        assert!(matches!(ended.status.code(), Some(1 | 4)), "{ended:?}");
+    }
+    run(&script("right"), RULE, &[]).expect_code(0);
+}
+
+#[test]
 fn a_line_from_before_the_run_is_no_violation() {
     let rule = "{ pattern = 'fatal', file = 'old.log' }";
     for (script, code) in [("echo ok >> old.log", 0), ("echo fatal >> old.log", 1), (":", 4)] {

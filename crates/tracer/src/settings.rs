@@ -53,10 +53,15 @@ impl Traced {
 }
 
 /// A call that somebody who follows a growing file must know of in advance. Paths are as the node sees them.
-#[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Edit {
-    /// These bytes of a file may be replaced or cut off.
-    Overwrites { path: PathBuf, bytes: Range<u64> },
+    /// A file is written to or cut.
+    Changes {
+        path: PathBuf,
+        /// The bytes that it may lose.
+        replaced: Option<Range<u64>>,
+        /// Reads what is written, while the listener runs. `None`: that cannot be told.
+        data: Box<dyn Fn() -> Option<Vec<u8>> + Send>,
+    },
     /// A file is mapped into memory, through which it can be overwritten at any time.
     Maps(PathBuf),
     /// A regular file loses the first of these names, and gets the second if there is one.

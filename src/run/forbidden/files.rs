@@ -15,7 +15,7 @@ use tracer::{Edit, Tracer};
 use super::finder::Finder;
 use super::reader::Reader;
 use crate::run::plan::NodePlan;
-use cluster::Forbidden;
+use cluster::{Forbidden, Search};
 use histories::history::printed::ForbiddenLine;
 use histories::history::recorder::Recorder;
 use workload::LogRule;
@@ -40,6 +40,9 @@ struct Logs {
     met: BTreeSet<usize>,
     /// The number of [`Editing`]s.
     edits: usize,
+    /// Of those, the ones that take bytes away, and the ones that write what looks forbidden.
+    erasing: usize,
+    suspect: usize,
     last_listing: Instant,
     /// Why the search does not show the files to be free of forbidden lines.
     failure: Option<String>,
@@ -61,19 +64,29 @@ impl Log {
     }
 }
 
-/// While it lasts, log files may be rewritten. They were searched when it began. Without an edit, the harness changes them.
-pub struct Editing(LogFiles, Option<Edit>);
+/// While it lasts, log files may be rewritten. They were searched when it began.
+pub struct Editing {
+    files: LogFiles,
+    /// `None`: the harness changes them.
+    edit: Option<Edit>,
+    is_suspect: bool,
+}
 
 impl Drop for Editing {
     fn drop(&mut self) {
-        let mut logs = self.0.0.lock();
-        match &self.1 {
+        let mut logs = self.files.0.lock();
+        match &self.edit {
             // What a fault makes of a line is not the node's.
             None => logs.logs.values_mut().for_each(|log| log.reader.go_to(u64::MAX)),
-            Some(Edit::Overwrites { path, bytes }) => logs.read_again(path, bytes),
+            Some(Edit::Changes { path, replaced: Some(bytes), .. }) => {
+                logs.read_again(path, bytes);
+                logs.erasing -= 1;
+            }
+            Some(Edit::Changes { .. }) => {}
             Some(Edit::Unlinks(paths)) => logs.find(&paths[1..]),
             Some(_) => logs.find_all(),
         }
+        logs.suspect -= usize::from(self.is_suspect);
         logs.edits -= 1;
     }
 }
@@ -120,6 +133,8 @@ impl LogFiles {
             logs: BTreeMap::new(),
             met: BTreeSet::new(),
             edits: 0,
+            erasing: 0,
+            suspect: 0,
             last_listing: Instant::now(),
             failure: None,
         };
@@ -142,34 +157,59 @@ impl LogFiles {
     pub fn edit(&self) -> Editing {
         self.search(true);
         self.0.lock().edits += 1;
-        Editing(self.clone(), None)
+        Editing { files: self.clone(), edit: None, is_suspect: false }
     }
 
     fn before(&self, edit: Edit) -> Option<Editing> {
         let mut logs = self.0.lock();
         let paths = match &edit {
-            Edit::Overwrites { path, .. } | Edit::Maps(path) => std::slice::from_ref(path),
+            Edit::Changes { path, .. } | Edit::Maps(path) => std::slice::from_ref(path),
             Edit::Unlinks(paths) => paths,
             Edit::Relinks => &[],
         };
         let is_known = |logs: &Logs, path: &Path| logs.logs.values().any(|log| log.may_be(path));
-        match paths.iter().any(|path| is_known(&logs, path) || logs.finder.may_be_log(path)) {
-            true => logs.find(paths),
-            false if paths.is_empty() => logs.find_all(),
-            false => return None,
-        }
-        if let Edit::Maps(path) = &edit {
-            if is_known(&logs, path) {
-                logs.fail(path, &"it is mapped into memory, where lines can be overwritten unseen");
-            }
+        if !paths.is_empty()
+            && !paths.iter().any(|path| is_known(&logs, path) || logs.finder.may_be_log(path))
+        {
             return None;
         }
+        let (erased, is_suspect) = match &edit {
+            Edit::Changes { replaced, data, .. } => {
+                (replaced.as_ref(), data().is_none_or(|it| logs.looks_forbidden(&it)))
+            }
+            _ => (None, false),
+        };
+        if matches!(edit, Edit::Changes { .. }) && erased.is_none() && !is_suspect {
+            return None;
+        }
+        if paths.is_empty() {
+            logs.find_all()
+        } else {
+            logs.find(paths)
+        }
+        match &edit {
+            Edit::Changes { path, .. } | Edit::Maps(path) if !is_known(&logs, path) => return None,
+            Edit::Maps(path) => {
+                logs.fail(path, &"it is mapped into memory, where lines can be overwritten unseen");
+                return None;
+            }
+            // The kernel carries out the calls of two threads in either order.
+            Edit::Changes { path, .. }
+                if is_suspect && logs.erasing > 0 || erased.is_some() && logs.suspect > 0 =>
+            {
+                logs.fail(
+                    path,
+                    &"a line that may be forbidden was written while a log was truncated or overwritten",
+                );
+            }
+            _ => {}
+        }
         // A line without an end will get none.
-        logs.read(|log| {
-            matches!(&edit, Edit::Overwrites { path, bytes } if log.may_be(path) && log.reader.would_lose(bytes))
-        });
+        logs.read(|log| erased.is_some_and(|bytes| log.may_be(&paths[0]) && log.reader.would_lose(bytes)));
         logs.edits += 1;
-        Some(Editing(self.clone(), Some(edit)))
+        logs.erasing += usize::from(erased.is_some());
+        logs.suspect += usize::from(is_suspect);
+        Some(Editing { files: self.clone(), edit: Some(edit), is_suspect })
     }
 
     pub fn poll(&self) {
@@ -213,6 +253,16 @@ impl LogFiles {
 impl Logs {
     fn fail(&mut self, name: &Path, why: &dyn std::fmt::Display) {
         self.failure = Some(format!("{} of {} could not be searched: {why}", name.display(), self.node));
+    }
+
+    /// Whether `data` would be forbidden if it were whole lines.
+    fn looks_forbidden(&self, data: &[u8]) -> bool {
+        let found = matches((&self.finder.rules, &(0..self.finder.rules.len()).collect()), |forbidden| {
+            let mut search = Search::default();
+            String::from_utf8_lossy(data).lines().for_each(|line| search.part(forbidden, 0.0, line, true));
+            Ok(())
+        });
+        found.is_ok_and(|lines| !lines.is_empty())
     }
 
     fn find_all(&mut self) {

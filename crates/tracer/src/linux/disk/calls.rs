@@ -147,6 +147,16 @@ pub(super) fn decode(call: &Call) -> Option<FileCall> {
     })
 }
 
+/// The address and length of each buffer of a write. `None`: its data is not in the node's memory.
+pub(super) fn sources(call: &Call) -> Option<Vec<(u64, u64)>> {
+    let [_, address, count, ..] = call.arguments;
+    match call.number {
+        libc::SYS_write | libc::SYS_pwrite64 => Some(vec![(address, count)]),
+        libc::SYS_writev | libc::SYS_pwritev | libc::SYS_pwritev2 => Some(buffers(call.tid, address, count)),
+        _ => None,
+    }
+}
+
 /// A list of `struct iovec`. The kernel fails on memory that cannot be read, and then writes nothing.
 fn buffers(tid: Tid, address: u64, count: u64) -> Vec<(u64, u64)> {
     let words = tid.read_words(address, 2 * count.min(MAX_BUFFERS) as usize).unwrap_or_default();

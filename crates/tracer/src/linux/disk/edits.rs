@@ -1,7 +1,6 @@
-//! Tells a listener of the calls that do more to a file than append to it, before they are carried out.
+//! Tells a listener of the calls that change files or their names, before they are carried out.
 
 use std::collections::HashMap;
-use std::ops::Range;
 use std::path::PathBuf;
 
 use super::calls::{self, FileCall, Name, NameCall, Request, Write};
@@ -29,11 +28,12 @@ impl Edits {
         let edits = match calls::decode(call) {
             Some(FileCall::Submit(requests)) => {
                 let edit = |request: &Request| match request {
-                    Request::Write { write, .. } => of_write(tid, write),
+                    Request::Write { write, buffers } => of_write(tid, write, Some(buffers.clone())),
                     _ => None,
                 };
                 requests.iter().filter_map(edit).collect()
             }
+            Some(FileCall::Write(write)) => Vec::from_iter(of_write(tid, &write, calls::sources(call))),
             call => Vec::from_iter(call.and_then(|call| self.edit(tid, call))),
         };
         let waiting = Vec::from_iter(edits.into_iter().filter_map(&self.listener));
@@ -52,10 +52,9 @@ impl Edits {
     fn edit(&self, tid: Tid, call: FileCall) -> Option<Edit> {
         let place = |name| self.view.place(tid, name);
         match call {
-            FileCall::Write(write) => of_write(tid, &write),
-            FileCall::Resize { fd, size } => overwrites(tid, fd, |_| size..u64::MAX),
+            FileCall::Resize { fd, size } => cut_open(tid, fd, size),
             FileCall::Allocate { fd, mode, start, .. } if mode & !libc::FALLOC_FL_KEEP_SIZE != 0 => {
-                overwrites(tid, fd, |_| start..u64::MAX)
+                cut_open(tid, fd, start)
             }
             // A mapping for reading can be made writable later.
             FileCall::Map { fd } | FileCall::MapToRead { fd } => {
@@ -77,19 +76,33 @@ impl Edits {
         let Some(place) = name.and_then(|name| self.view.target(tid, name)) else {
             return Some(Edit::Relinks);
         };
-        place.look().ok()?.filter(|about| about.is_file() && size < about.len())?;
-        Some(Edit::Overwrites { path: place.path, bytes: size..u64::MAX })
+        // Also an empty one: a write may be under way.
+        place.look().ok()?.filter(|about| about.is_file())?;
+        Some(cuts(place.path, size))
     }
 }
 
-fn of_write(tid: Tid, write: &Write) -> Option<Edit> {
-    overwrites(tid, write.fd, |opened| write.start(opened)..write.start(opened).saturating_add(write.length))
+fn of_write(tid: Tid, write: &Write, sources: Option<Vec<(u64, u64)>>) -> Option<Edit> {
+    /// More is not copied from the node.
+    const MAX_BYTES: u64 = 1 << 24;
+    let opened = Opened::find(tid, write.fd).ok()??;
+    let (start, sources) = (write.start(&opened), sources.filter(|_| write.length <= MAX_BYTES));
+    let data = move || {
+        let parts =
+            sources.as_ref()?.iter().map(|(address, length)| tid.read_bytes(*address, *length as usize));
+        Some(parts.collect::<Option<Vec<_>>>()?.concat())
+    };
+    let replaced = (start < opened.about.len()).then(|| start..start.saturating_add(write.length));
+    Some(Edit::Changes { path: path_of(tid, &opened.link).ok()?, replaced, data: Box::new(data) })
 }
 
-fn overwrites(tid: Tid, fd: libc::c_int, bytes: impl Fn(&Opened) -> Range<u64>) -> Option<Edit> {
+fn cut_open(tid: Tid, fd: libc::c_int, size: u64) -> Option<Edit> {
     let opened = Opened::find(tid, fd).ok()??;
-    let bytes = Some(bytes(&opened)).filter(|bytes| bytes.start < opened.about.len())?;
-    Some(Edit::Overwrites { path: path_of(tid, &opened.link).ok()?, bytes })
+    Some(cuts(path_of(tid, &opened.link).ok()?, size))
+}
+
+fn cuts(path: PathBuf, size: u64) -> Edit {
+    Edit::Changes { path, replaced: Some(size..u64::MAX), data: Box::new(|| Some(Vec::new())) }
 }
 
 /// Of the removal of one name, or a rename from one to another.

@@ -90,6 +90,23 @@ fn a_line_is_found_however_soon_the_node_erases_it() {
 }
 
 #[test]
+fn a_link_that_led_out_of_the_node_s_files_for_a_while_makes_no_run_valid() {
+    let shared = tempfile::tempdir().unwrap();
+    let flag = format!("--set=cluster.shared=[{:?}]", shared.path());
+    for target in ["/dev/null".into(), shared.path().join("out")] {
+        let script = format!("ln -s {target:?} a.log; echo fatal >> a.log; rm a.log; echo ok > a.log");
+        assert!(run(&script, RULE, &[&flag]).expect_code(4).stdout.contains("searched"));
+    }
+}
+
+#[test]
+#[ignore = "slow tier: needs namespaces"]
+fn a_link_may_lead_to_a_log_that_is_yet_to_be_opened() {
+    let script = "echo ok > a.log; ln -sf \"$(mktemp -d)/next\" a.log";
+    run(script, RULE, &[]).expect_code(0);
+}
+
+#[test]
 fn a_line_that_races_a_truncation_makes_no_run_valid() {
     let script = |word| {
         format!(

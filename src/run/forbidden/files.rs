@@ -188,7 +188,15 @@ impl LogFiles {
             logs.find(paths)
         }
         match &edit {
-            Edit::Changes { path, .. } | Edit::Maps(path) if !is_known(&logs, path) => return None,
+            Edit::Changes { path, .. } | Edit::Maps(path) if !is_known(&logs, path) => {
+                if is_suspect && !logs.finder.rules_for(path).is_empty() {
+                    logs.fail(
+                        path,
+                        &"it is not among the node's own files, and got what may be a forbidden line",
+                    );
+                }
+                return None;
+            }
             Edit::Maps(path) => {
                 logs.fail(path, &"it is mapped into memory, where lines can be overwritten unseen");
                 return None;

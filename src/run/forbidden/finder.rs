@@ -60,22 +60,39 @@ impl Finder {
         let stray = self.links.leading_out().find(|(link, target)| {
             self.names(link).iter().any(|name| patterns.clone().any(|pattern| pattern.leads_through(name)))
                 && !files.iter().any(|(_, name)| name.starts_with(target))
+                && !self.is_yet_to_come(target)
         });
-        self.stray = stray.map(|(link, target)| (link.clone(), target));
+        // A link to an ordinary file or folder may still lead to a file of the node's own later; what went to a device is gone.
+        let is_final = |(_, target): &(PathBuf, PathBuf)| {
+            target.starts_with("/proc") || target.parent().is_some_and(|it| it == "/dev" || it == "/dev/fd")
+        };
+        let stray = stray.map(|(link, target)| (link.clone(), target));
+        self.stray = self.stray.take().filter(is_final).or(stray);
         Ok(files)
     }
 
-    /// The regular file that the node sees at `path`, if that can be told without a listing.
-    pub fn locate(&self, path: &Path) -> Option<Root> {
+    /// Where the node's own file at `path` would be, and its name.
+    fn place(&self, path: &Path) -> Option<Root> {
         // The innermost mount counts.
         let candidates = self.roots.iter().filter_map(|(folder, seen_as)| {
             let mount = if seen_as.as_os_str().is_empty() { folder } else { seen_as };
             let inner = path.strip_prefix(mount).ok()?;
             Some((mount.iter().count(), (folder.join(inner), seen_as.join(inner))))
         });
+        candidates.max().map(|(_, root)| root)
+    }
+
+    /// Whether `path` is a free name in a folder of the node's own, as the target of a link is until the log is opened.
+    fn is_yet_to_come(&self, path: &Path) -> bool {
+        let has_folder = self.place(path).is_some_and(|(own, _)| own.parent().is_some_and(Path::is_dir));
+        has_folder && path.strip_prefix("/").is_ok_and(|inner| !self.originals.join(inner).exists())
+    }
+
+    /// The regular file that the node sees at `path`, if that can be told without a listing.
+    pub fn locate(&self, path: &Path) -> Option<Root> {
         // No link is followed, as it may lead to files of the user.
         let is_plain = |path: &Path| path.is_file() && path.canonicalize().is_ok_and(|real| real == path);
-        candidates.max().map(|(_, root)| root).filter(|(path, _)| is_plain(path))
+        self.place(path).filter(|(path, _)| is_plain(path))
     }
 
     /// The files from before the run whose lines the log of this name may have taken over.

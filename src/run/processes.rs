@@ -109,6 +109,7 @@ pub(super) fn prepare(
 ) -> Result<Nodes, SetupError> {
     let (plan, mut hosts, mut specs) = (around.plan, Hosts::default(), Vec::new());
 
+    let can_trace = std::cell::LazyCell::new(|| tracer::probe(Traced::EDITS).is_ok());
     for (place, node) in plan.nodes.iter().enumerate() {
         if node.may_be_reset {
             initial_files::refuse_if_unsafe(&node.process).map_err(SetupError::harness)?;
@@ -120,14 +121,14 @@ pub(super) fn prepare(
                 None => SetupError::Folder(error),
             })?;
         // The commands beside a node inherit this tracer, since one of them may rotate its log. The node gets its own later.
-        let of_commands = node.traced.filter(|traced| traced.edits).and_then(|_| {
-            // If it cannot be had, neither can the node's, which says why.
-            let tracer =
-                tracer::probe(Traced::EDITS).map(|()| Tracer::start(&spec.id, Traced::EDITS, Vec::new()));
-            Some(tracer.ok()?.map(|tracer| (Arc::new(tracer), Traced::EDITS)))
-        });
+        // If this machine cannot trace, the node's own tracer is refused with the reason.
+        let of_commands = (node.traced.is_some_and(|traced| traced.edits) && *can_trace)
+            .then(|| Tracer::start(&spec.id, Traced::EDITS, Vec::new()));
         specs.push(NodeSpec {
-            tracer: of_commands.transpose().map_err(SetupError::harness)?,
+            tracer: of_commands
+                .transpose()
+                .map_err(SetupError::harness)?
+                .map(|it| (Arc::new(it), Traced::EDITS)),
             // In a private network it needs no guard.
             ports: if around.network.machine(&spec.id).is_some() { Vec::new() } else { node.ports.clone() },
             links: node.links.clone(),

@@ -2,6 +2,7 @@
 
 mod files;
 mod finder;
+mod logs;
 mod output;
 mod reader;
 mod symlinks;

@@ -44,6 +44,7 @@ mod lab;
 mod leader;
 mod libraries;
 mod loads;
+#[cfg(all(target_os = "linux", target_arch = "x86_64"))]
 mod log_files;
 #[cfg(all(target_os = "linux", target_arch = "x86_64"))]
 mod machines;

@@ -1,6 +1,8 @@
 //! Decides when the log files of one node are searched: before anything can take a line out of them, and at the end.
 
 use std::collections::BTreeSet;
+use std::ops::Range;
+use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -80,60 +82,35 @@ impl LogFiles {
         Editing { files: self.clone(), edit: None, is_suspect: false }
     }
 
+    /// Searches the logs before a call that may change them. `None`: its end need not be awaited.
     fn before(&self, edit: Edit) -> Option<Editing> {
         let mut logs = self.0.lock();
-        let paths = match &edit {
-            Edit::Changes { path, .. } | Edit::Maps(path) => std::slice::from_ref(path),
-            Edit::Unlinks(paths) => paths,
-            Edit::Relinks => &[],
-        };
-        if !paths.is_empty() && !paths.iter().any(|path| logs.knows(path) || logs.finder.may_be_log(path)) {
-            return None;
-        }
-        let (erased, is_suspect) = match &edit {
-            Edit::Changes { replaced, data, .. } => {
-                (replaced.as_ref(), data().is_none_or(|it| logs.looks_forbidden(&it)))
-            }
-            _ => (None, false),
-        };
-        if matches!(edit, Edit::Changes { .. }) && erased.is_none() && !is_suspect {
-            return None;
-        }
-        if paths.is_empty() {
-            logs.find_all()
-        } else {
-            logs.find(paths)
-        }
+        let mut is_suspect = false;
         match &edit {
-            Edit::Changes { path, .. } | Edit::Maps(path) if !logs.knows(path) => {
-                if is_suspect && !logs.finder.rules_for(path).is_empty() {
-                    logs.fail(
-                        path,
-                        &"it is not among the node's own files, and got what may be a forbidden line",
-                    );
+            Edit::Changes { path, replaced, data } if logs.may_be_log(path) => {
+                is_suspect = data().is_none_or(|it| logs.looks_forbidden(&it));
+                if !begin_change(&mut logs, path, replaced.as_ref(), is_suspect) {
+                    return None;
+                }
+            }
+            Edit::Maps(path) if logs.may_be_log(path) => {
+                logs.find(std::slice::from_ref(path));
+                if logs.knows(path) {
+                    logs.fail(path, &"it is mapped into memory, where lines can be overwritten unseen");
                 }
                 return None;
             }
-            Edit::Maps(path) => {
-                logs.fail(path, &"it is mapped into memory, where lines can be overwritten unseen");
-                return None;
+            Edit::Unlinks(paths) if paths.iter().any(|path| logs.may_be_log(path)) => {
+                logs.find(paths);
+                logs.read(|_| false);
             }
-            // The kernel carries out the calls of two threads in either order.
-            Edit::Changes { path, .. }
-                if is_suspect && logs.erasing > 0 || erased.is_some() && logs.suspect > 0 =>
-            {
-                logs.fail(
-                    path,
-                    &"a line that may be forbidden was written while a log was truncated or overwritten",
-                );
+            Edit::Relinks => {
+                logs.find_all();
+                logs.read(|_| false);
             }
-            _ => {}
+            _ => return None,
         }
-        // A line without an end will get none.
-        logs.read(|log| erased.is_some_and(|bytes| log.may_be(&paths[0]) && log.reader.would_lose(bytes)));
         logs.edits += 1;
-        logs.erasing += usize::from(erased.is_some());
-        logs.suspect += usize::from(is_suspect);
         Some(Editing { files: self.clone(), edit: Some(edit), is_suspect })
     }
 
@@ -173,4 +150,27 @@ impl LogFiles {
             Err(format!("no node has written a file {file}, which `forbid-in-log` names; `optional = true` there allows that"))
         })
     }
+}
+
+/// Prepares for a write or a truncation, which `is_suspect` if it writes what looks forbidden. Returns whether it matters to the search.
+fn begin_change(logs: &mut Logs, path: &Path, erased: Option<&Range<u64>>, is_suspect: bool) -> bool {
+    if erased.is_none() && !is_suspect {
+        return false;
+    }
+    logs.find(&[path.to_owned()]);
+    if !logs.knows(path) {
+        if is_suspect && !logs.finder.rules_for(path).is_empty() {
+            logs.fail(path, &"it is not among the node's own files, and got what may be a forbidden line");
+        }
+        return false;
+    }
+    // The kernel carries out the calls of two threads in either order.
+    if is_suspect && logs.erasing > 0 || erased.is_some() && logs.suspect > 0 {
+        logs.fail(path, &"a line that may be forbidden was written while a log was truncated or overwritten");
+    }
+    // A line without an end will get none.
+    logs.read(|log| erased.is_some_and(|bytes| log.may_be(path) && log.reader.would_lose(bytes)));
+    logs.erasing += usize::from(erased.is_some());
+    logs.suspect += usize::from(is_suspect);
+    true
 }

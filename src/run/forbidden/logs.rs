@@ -10,11 +10,10 @@ use std::sync::Arc;
 use std::time::Instant;
 
 use super::finder::Finder;
-use super::reader::Reader;
-use cluster::{Forbidden, Search};
+use super::reader::{Matches, Reader};
+use cluster::{Pattern, Search};
 use histories::history::printed::ForbiddenLine;
 use histories::history::recorder::Recorder;
-use workload::LogRule;
 use workload::fault::tree::Root;
 
 /// A node may go on writing to a log that was removed. Each holds a descriptor, so only those that grew last are followed.
@@ -23,6 +22,8 @@ const MAX_REMOVED: usize = 32;
 pub(super) struct Logs {
     pub node: String,
     pub finder: Finder,
+    /// Those of all rules.
+    patterns: Vec<Pattern>,
     recorder: Arc<Recorder>,
     /// By device and inode. A file that was a log once stays one.
     logs: BTreeMap<(u64, u64), Log>,
@@ -40,7 +41,9 @@ pub(super) struct Logs {
 
 pub(super) struct Log {
     pub reader: Reader,
-    rules: BTreeSet<usize>,
+    /// The places of the rules that name it, and their patterns. Both only grow, as its search remembers patterns by position.
+    rules: Vec<usize>,
+    patterns: Vec<Pattern>,
     /// All that it has had, as the node sees them. There is at least one.
     names: Vec<PathBuf>,
     /// `None`: it is as it was before the run.
@@ -52,17 +55,6 @@ impl Log {
     pub fn may_be(&self, path: &Path) -> bool {
         self.names.iter().any(|name| name.file_name() == path.file_name())
     }
-}
-
-/// The first match of each rule, of those with these places, in what `read` searches.
-fn matches(
-    (rules, places): (&[LogRule], &BTreeSet<usize>),
-    read: impl FnOnce(&Forbidden) -> io::Result<()>,
-) -> io::Result<Vec<ForbiddenLine>> {
-    let (tell, told) = std::sync::mpsc::channel();
-    let patterns = places.iter().map(|place| rules[*place].pattern.clone()).collect();
-    read(&Forbidden { patterns, listener: Box::new(move |line| _ = tell.send(line)) })?;
-    Ok(told.try_iter().collect())
 }
 
 fn stale(node: &str, name: &Path, line: &ForbiddenLine) -> String {
@@ -78,6 +70,7 @@ impl Logs {
     pub fn new(node: String, finder: Finder, recorder: Arc<Recorder>) -> Result<Self, String> {
         let mut logs = Logs {
             node,
+            patterns: finder.rules.iter().map(|rule| rule.pattern.clone()).collect(),
             finder,
             recorder,
             logs: BTreeMap::new(),
@@ -89,9 +82,8 @@ impl Logs {
             failure: None,
         };
         logs.find_all();
-        for Log { reader, rules, names, written } in logs.logs.values_mut() {
-            let old = matches((&logs.finder.rules, rules), |forbidden| reader.read(forbidden, 0.0, true));
-            if let Some(line) = old.unwrap_or_default().first() {
+        for Log { reader, patterns, names, written, .. } in logs.logs.values_mut() {
+            if let Some(line) = reader.read(patterns, 0.0, true).unwrap_or_default().first() {
                 return Err(stale(&logs.node, &names[0], line));
             }
             *written = None;
@@ -101,6 +93,10 @@ impl Logs {
 
     pub fn knows(&self, path: &Path) -> bool {
         self.logs.values().any(|log| log.may_be(path))
+    }
+
+    pub fn may_be_log(&self, path: &Path) -> bool {
+        self.knows(path) || self.finder.may_be_log(path)
     }
 
     /// Leaves unsearched what the logs have now.
@@ -114,12 +110,8 @@ impl Logs {
 
     /// Whether `data` would be forbidden if it were whole lines.
     pub fn looks_forbidden(&self, data: &[u8]) -> bool {
-        let found = matches((&self.finder.rules, &(0..self.finder.rules.len()).collect()), |forbidden| {
-            let mut search = Search::default();
-            String::from_utf8_lossy(data).lines().for_each(|line| search.part(forbidden, 0.0, line, true));
-            Ok(())
-        });
-        found.is_ok_and(|lines| !lines.is_empty())
+        let has_match = |line: &str| !Search::default().part(&self.patterns, 0.0, line, true).is_empty();
+        String::from_utf8_lossy(data).lines().any(has_match)
     }
 
     pub fn find_all(&mut self) {
@@ -162,7 +154,8 @@ impl Logs {
                 }
                 place.insert(Log {
                     reader,
-                    rules: BTreeSet::new(),
+                    rules: Vec::new(),
+                    patterns: Vec::new(),
                     names: Vec::new(),
                     written: Some(Instant::now()),
                 })
@@ -171,7 +164,12 @@ impl Logs {
         if !log.names.contains(name) {
             log.names.push(name.clone());
         }
-        log.rules.extend(rules);
+        for place in rules {
+            if !log.rules.contains(&place) {
+                log.rules.push(place);
+                log.patterns.push(self.patterns[place].clone());
+            }
+        }
         Ok(())
     }
 
@@ -190,7 +188,7 @@ impl Logs {
             }
             let is_dropped = dropped.iter().any(|(_, other)| other == inode);
             let is_final = is_dropped || is_final(log);
-            self.record(log, |reader, forbidden, now| reader.read(forbidden, now, is_final));
+            self.record(log, |reader, patterns, now| reader.read(patterns, now, is_final));
             !is_dropped
         });
         self.logs = logs;
@@ -200,24 +198,23 @@ impl Logs {
         let mut logs = std::mem::take(&mut self.logs);
         for log in logs.values_mut().filter(|log| log.may_be(path) && !log.reader.is_removed()) {
             log.written = Some(Instant::now());
-            self.record(log, |reader, forbidden, now| reader.read_again(bytes, forbidden, now));
+            self.record(log, |reader, patterns, now| reader.read_again(bytes, patterns, now));
         }
         self.logs = logs;
     }
 
     /// Records the forbidden lines that `read` finds in `log`.
-    fn record(&mut self, log: &mut Log, read: impl FnOnce(&mut Reader, &Forbidden, f64) -> io::Result<()>) {
+    fn record(&mut self, log: &mut Log, read: impl FnOnce(&mut Reader, &[Pattern], f64) -> Matches) {
         let (before, now) = (log.reader.searched(), self.recorder.elapsed().as_secs_f64());
-        let found = matches((&self.finder.rules, &log.rules), |it| read(&mut log.reader, it, now));
+        let found = read(&mut log.reader, &log.patterns, now);
         if log.reader.searched() != before {
             log.written = Some(Instant::now());
         }
         self.met.extend(log.rules.iter().filter(|_| log.written.is_some()));
         for line in found.map_err(|error| self.fail(&log.names[0], &error)).unwrap_or_default() {
             let has_line = |original: &PathBuf| {
-                let read = |forbidden: &Forbidden| Reader::open(original)?.read(forbidden, now, true);
-                let old = matches((&self.finder.rules, &log.rules), read).unwrap_or_default();
-                old.iter().any(|old| old.pattern == line.pattern)
+                let old = Reader::open(original).and_then(|mut it| it.read(&log.patterns, now, true));
+                old.unwrap_or_default().iter().any(|old| old.pattern == line.pattern)
             };
             match log.names.iter().find(|name| self.finder.originals(name).iter().any(has_line)) {
                 Some(name) => self.failure = Some(stale(&self.node, name, &line)),

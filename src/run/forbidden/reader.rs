@@ -6,12 +6,16 @@ use std::ops::Range;
 use std::os::unix::fs::{FileExt as _, MetadataExt as _, OpenOptionsExt as _};
 use std::path::Path;
 
-use cluster::{Forbidden, Search};
+use cluster::{Pattern, Search};
+use histories::history::printed::ForbiddenLine;
 
 /// A longer line is searched in parts of this many bytes.
 const PART_BYTES: u64 = 1 << 16;
 /// So many bytes before the place that was reached tell whether the file was written anew.
 const TAIL_BYTES: u64 = 256;
+
+/// The first match of each pattern in what was read.
+pub(super) type Matches = io::Result<Vec<ForbiddenLine>>;
 
 #[derive(Debug)]
 pub(super) struct Reader {
@@ -76,33 +80,35 @@ impl Reader {
     }
 
     /// Searches what is new. `is_final`: the last line will not be completed.
-    pub fn read(&mut self, forbidden: &Forbidden, at_s: f64, is_final: bool) -> io::Result<()> {
-        self.read_until(u64::MAX, forbidden, at_s, is_final)
+    pub fn read(&mut self, patterns: &[Pattern], at_s: f64, is_final: bool) -> Matches {
+        self.read_until(u64::MAX, patterns, at_s, is_final)
     }
 
     /// Searches the lines again in which these bytes were replaced or cut off.
-    pub fn read_again(&mut self, bytes: &Range<u64>, forbidden: &Forbidden, at_s: f64) -> io::Result<()> {
+    pub fn read_again(&mut self, bytes: &Range<u64>, patterns: &[Pattern], at_s: f64) -> Matches {
         let reached = self.searched;
         if bytes.start >= reached {
-            return Ok(());
+            return Ok(Vec::new());
         }
         let in_line =
             self.before(bytes.start, PART_BYTES).iter().rev().take_while(|it| **it != b'\n').count();
         self.go_to(bytes.start - in_line as u64);
-        if bytes.end < reached {
-            self.read_until(bytes.end, forbidden, at_s, false)?;
-            self.reach(reached.max(self.searched));
+        if bytes.end >= reached {
+            return Ok(Vec::new());
         }
-        Ok(())
+        let matches = self.read_until(bytes.end, patterns, at_s, false)?;
+        self.reach(reached.max(self.searched));
+        Ok(matches)
     }
 
     /// Stops after the line that has the byte at `last`.
-    fn read_until(&mut self, last: u64, forbidden: &Forbidden, at_s: f64, is_final: bool) -> io::Result<()> {
+    fn read_until(&mut self, last: u64, patterns: &[Pattern], at_s: f64, is_final: bool) -> Matches {
         let (mut offset, mut searched) = (self.searched, self.searched);
         // A node may write faster than this reads.
         let length = self.file.metadata()?.len().saturating_sub(offset);
         (&self.file).seek(SeekFrom::Start(offset))?;
         let (mut lines, mut part, mut text) = (BufReader::new((&self.file).take(length)), vec![], vec![]);
+        let mut matches = Vec::new();
         while searched <= last && (&mut lines).take(PART_BYTES).read_until(b'\n', &mut part)? > 0 {
             // Zeros are a hole, or space that was reserved for later lines.
             let end = part.iter().rposition(|byte| *byte != 0).map_or(0, |at| at + 1);
@@ -111,7 +117,12 @@ impl Reader {
             let is_whole = part.ends_with(b"\n") || is_final && !is_long;
             if end > 0 && (is_whole || is_long) {
                 let line = String::from_utf8_lossy(&text);
-                self.search.part(forbidden, at_s, line.trim_end_matches(['\r', '\n']), is_whole);
+                matches.extend(self.search.part(
+                    patterns,
+                    at_s,
+                    line.trim_end_matches(['\r', '\n']),
+                    is_whole,
+                ));
                 text.clear();
                 searched = offset + end as u64;
             }
@@ -121,6 +132,6 @@ impl Reader {
         if searched > self.searched {
             self.reach(searched);
         }
-        Ok(())
+        Ok(matches)
     }
 }

@@ -35,8 +35,9 @@ pub struct Search {
 }
 
 impl Search {
-    /// Takes the next line, or a part of one, which `is_last` if the line ends with it.
-    pub fn part(&mut self, forbidden: &Forbidden, at_s: f64, part: &str, is_last: bool) {
+    /// Takes the next line, or a part of one, which `is_last` if the line ends with it. Returns the new matches.
+    pub fn part(&mut self, patterns: &[Pattern], at_s: f64, part: &str, is_last: bool) -> Vec<ForbiddenLine> {
+        let mut matches = Vec::new();
         let mut text = without_colours(part);
         // `^` and `$` must match only at the ends of the whole line: the search starts after the first character of a
         // continued part, and an unfinished one gets a character that `.` does not match.
@@ -48,7 +49,7 @@ impl Search {
             self.before = text[boundary(&text, text.len().saturating_sub(OVERLAP_BYTES))..].to_owned();
             text.to_mut().push('\n');
         }
-        for (index, Pattern { regex, except }) in forbidden.patterns.iter().enumerate() {
+        for (index, Pattern { regex, except }) in patterns.iter().enumerate() {
             let found = regex.find_at(&text, from).map(|found| found.start());
             if self.matched.contains(&index)
                 || found.is_none() && is_last && !self.in_line.contains_key(&index)
@@ -65,16 +66,13 @@ impl Search {
             // A later part may have the exception.
             if let Some(shown) = shown.take_if(|_| !*is_allowed && (is_last || except.is_empty())) {
                 self.matched.push(index);
-                (forbidden.listener)(ForbiddenLine::new(
-                    (at_s * 1e3) as u64,
-                    shown,
-                    regex.as_str().to_owned(),
-                ));
+                matches.push(ForbiddenLine::new((at_s * 1e3) as u64, shown, regex.as_str().to_owned()));
             }
         }
         if is_last {
             self.in_line.clear();
         }
+        matches
     }
 }
 

@@ -313,7 +313,10 @@ impl Lines {
     fn search(&mut self, log: &Log, at_s: f64, line: &[u8], is_last: bool) {
         let line = String::from_utf8_lossy(line.strip_suffix(b"\r").unwrap_or(line));
         if let Some(forbidden) = log.forbidden.get() {
-            self.search.part(forbidden, at_s, &line, is_last);
+            self.search
+                .part(&forbidden.patterns, at_s, &line, is_last)
+                .into_iter()
+                .for_each(&forbidden.listener);
         }
         let Some(listener) = log.listener.as_ref().filter(|_| !self.continued) else { return };
         if let Some(error) = self.traces.line(at_s, &line) {

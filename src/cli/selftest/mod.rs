@@ -18,6 +18,7 @@ use super::exit::{Exit, broken, usage};
 use super::{EXIT_INTERRUPTED, EXIT_INVALID, EXIT_VALID};
 use crate::output::{OwnFiles, disk, file};
 use crate::run::interrupt::Interrupt;
+use crate::runner::host::HostWatch;
 use crate::runner::process::{self, RunEnd};
 use crate::runner::progress::Board;
 use crate::runner::{self, Capacity, Stop};
@@ -50,7 +51,7 @@ pub struct SelftestArgs {
     /// The first seed
     #[arg(long, value_name = "N", default_value_t = 1, value_parser = clap::value_parser!(u64).range(..=1 << 62))]
     pub first_seed: u64,
-    /// The number of parallel runs [default: 2 for each CPU]
+    /// The number of parallel runs [default: as many as the load allows]
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u16).range(1..=256))]
     pub jobs: Option<u16>,
     /// The folder for results
@@ -146,9 +147,18 @@ fn run_all(args: &SelftestArgs, cases: &[Case], workloads: &Path) -> io::Result<
     let mut rows: Vec<SelftestRow> = cases.iter().map(empty_row).collect();
     let mut board = Board::new(ProgressMode::Lines);
     board.expect_runs(0, runs.clone().count());
-    let capacity = Capacity::fixed(args.jobs.map_or_else(runner::default_jobs, usize::from));
+    let host = HostWatch::start(&args.results);
+    let capacity = match args.jobs {
+        Some(jobs) => Capacity::fixed(jobs.into()),
+        // A simulation keeps a CPU busy, and its result does not depend on the load.
+        None if args.time.flag().is_some() => Capacity::fixed(runner::default_jobs()),
+        None => Capacity { most: runner::most_jobs(), by_load: Some(&host), are_alike: true },
+    };
     let perform = |&(place, seed): &(usize, u64)| {
-        run_one(&harness, &cases[place], seed, workloads, args, &stop).transpose()
+        let period = host.begin();
+        let results = run_one(&harness, &cases[place], seed, workloads, args, &stop);
+        period.end();
+        results.transpose()
     };
     runner::run_all(runs, capacity, &stop, perform, |(place, seed), results| {
         let (case, Some(results)) = (&cases[place], results) else { return };

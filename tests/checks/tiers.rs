@@ -45,8 +45,8 @@ pub fn seeded(cases: u32) -> Config {
     contextualize_config(Config { cases, rng_seed, failure_persistence: None, ..Config::default() })
 }
 
-/// The number of simulated runs: `runs`, unless `HARNESS_SOAK` asks for more.
+/// The number of simulated runs: `runs` times `HARNESS_SOAK_FACTOR`. One number for all would not do, as their runs differ in cost.
 pub fn soak(runs: u64) -> u64 {
-    let asked = std::env::var("HARNESS_SOAK").ok().and_then(|text| text.parse().ok());
-    runs.max(asked.unwrap_or(0))
+    let factor = std::env::var("HARNESS_SOAK_FACTOR").ok().and_then(|text| text.parse().ok());
+    runs * factor.unwrap_or(1).max(1)
 }

@@ -42,6 +42,29 @@ fn reads_at_another_node_need_not_return_own_writes() {
 }
 
 #[test]
+fn a_leader_that_stepped_down_and_was_elected_again_did_not_lead_in_between() {
+    let judge = |node, role, when| {
+        quorum("disk", 2, 2)
+            .status(1, "A", "leader", Some(1), [100, 105])
+            .status(3, node, role, Some(1), when)
+            .status(2, "B", "leader", None, [500, 505])
+            .status(1, "A", "leader", Some(3), [900, 905])
+            .judge("leader")
+    };
+    assert_eq!(judge("A", "candidate", [300, 305]).verdict, Verdict::Valid);
+    // None of these shows that A gave up between its two answers.
+    for (node, role, when) in [
+        ("A", "leader", [300, 305]),
+        ("C", "follower", [300, 305]),
+        ("A", "follower", [102, 305]),
+        ("A", "follower", [300, 902]),
+    ] {
+        let result = judge(node, role, when);
+        assert!(why(&result).contains("A and B led at the same time"), "{node} {role} {when:?}: {result:?}");
+    }
+}
+
+#[test]
 fn without_terms_two_leaders_may_be_allowed() {
     let led = |term: [Option<u64>; 2]| {
         (0..20).fold(quorum("disk", 2, 2), |build, round| {

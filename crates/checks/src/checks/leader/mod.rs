@@ -34,16 +34,17 @@
 //! ([`elect_within_ns`](histories::history::History::elect_within_ns)).
 
 mod lost;
+mod reigns;
 mod violation;
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 
 use crate::counts;
 use crate::excuses::beside_others;
 use crate::facts::reach::answers::Answers;
 use crate::facts::reach::windows::{Window, end_of_load, group, majority, of_majorities};
 use crate::facts::reach::{Reach, members};
-use crate::facts::{Facts, LifeId, NodeId, membership};
+use crate::facts::{Facts, NodeId, membership};
 use crate::findings::Findings;
 use crate::findings::text::{at, list};
 use crate::{Capability, Check, CheckMode, Need, Sight, Understands};
@@ -105,7 +106,7 @@ fn unknown(facts: &Facts, led: &[LeaderClaim], windows: Windows) -> Option<Strin
         "`term` of `[status]` in the protocol file says where it is",
         "the client program can give a `term` when it is asked for `status`",
     );
-    if let Some((one, other)) = led_at_once(facts, led) {
+    if let Some((one, other)) = reigns::overlap(facts, answers_of_leaders(facts), led) {
         return Some(format!(
             "{} and {} led at the same time, it seems. That is right only in different terms, and their answers name no term; \
              {of_terms}",
@@ -156,25 +157,6 @@ fn unknown(facts: &Facts, led: &[LeaderClaim], windows: Windows) -> Option<Strin
 
 fn could_talk((group, (from_ns, to_ns)): GroupInterval) -> String {
     format!("from {} to {} {} could talk to each other", at(from_ns), at(to_ns), list(&group))
-}
-
-/// Two nodes that led at the same time, at least one of which never reported a term.
-fn led_at_once(facts: &Facts, led: &[LeaderClaim]) -> Option<(NodeId, NodeId)> {
-    let named: BTreeSet<NodeId> = led.iter().map(|led| led.node).collect();
-    // For each life of a node: the interval in which it may have led.
-    let mut spans: BTreeMap<(NodeId, LifeId), (u64, u64)> = BTreeMap::new();
-    for (op, node) in answers_of_leaders(facts) {
-        let span = spans.entry((node, facts.life_until(node, op.end_ns()))).or_insert((u64::MAX, 0));
-        *span = (span.0.min(op.invoked_ns), span.1.max(op.end_ns()));
-    }
-    let spans: Vec<(NodeId, (u64, u64))> = spans.into_iter().map(|((node, _), span)| (node, span)).collect();
-    spans.iter().enumerate().find_map(|(at, (one, first))| {
-        let at_once = |(other, second): &&(NodeId, (u64, u64))| {
-            let nameless = !named.contains(one) || !named.contains(other);
-            one != other && nameless && first.0.max(second.0) <= first.1.min(second.1)
-        };
-        spans[at + 1..].iter().find(at_once).map(|(other, _)| (*one, *other))
-    })
 }
 
 /// If no election time is declared: the first interval, longer than any usual election, in which a majority could

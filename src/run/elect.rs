@@ -8,6 +8,10 @@ use super::system::{SetupError, System};
 use super::time_limit::CpuAwareTimeout;
 use clients::load::StatusWatch;
 
+/// The check `leader` needs answers that span all of `elect-within`, and knows of waits for a CPU only by the second.
+/// If the wait ended with that time, chance would decide whether a cluster without a leader is invalid or unknown.
+const PROOF_MARGIN: Duration = Duration::from_secs(1);
+
 /// How often the leader is checked.
 const POLL: Duration = Duration::from_millis(5);
 
@@ -25,7 +29,7 @@ pub(super) fn watch(options: &Options, system: &mut System) -> Result<(), SetupE
     let Some(elect_within) = shared.plan.elect_within else { return Ok(()) };
     let leaders = shared.targets.leaders();
     // A slow node may not have joined the election yet.
-    let within = elect_within.max(shared.ready_within);
+    let within = (elect_within + PROOF_MARGIN).max(shared.ready_within);
     let began = Instant::now();
     let time_limit = CpuAwareTimeout::new(within, shared, &shared.plan.ids);
     let election = CpuAwareTimeout::new(elect_within, shared, &shared.plan.ids);

@@ -156,3 +156,16 @@ cases! {
         forgets => has_only_a_leader(" --forgets", "invalid"),
     }
 }
+
+/// A single node never differs from another, and neither do nodes that take their turns in step.
+#[test]
+#[ignore = "slow tier: needs python3"]
+fn a_state_that_alternates_has_not_settled() {
+    let command =
+        format!("cluster.command={} --id A --port {{{{ port }}}}", python("hostile/stale_by_turns.py"));
+    let spec = Spec { settle: "1s", checks: "linearizability = \"required\"", ..Spec::new("by-turns") };
+    let (_lab, ended) =
+        spec.run_with(&["--json", "--quiet", "--set", "cluster.nodes=[\"A\"]", "--set", &command]);
+    let results = ended.expect_code(3).json();
+    assert!(results["why"].to_string().contains("but did not stay so"), "{}", results["why"]);
+}

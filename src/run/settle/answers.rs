@@ -45,6 +45,7 @@ pub(super) async fn settle(
                 let refer = answers.iter().filter(|answer| !answer.hints.is_empty() && !shown.is_empty());
                 let silent = nodes.saturating_sub(shown.len() + refer.count());
                 look.silent = look.silent.max(silent as u64);
+                look.add_to_digest(shown.first());
                 let mut missing = 0;
                 for parts in &shown {
                     let (there, lacking) = targets.count_expected(&invoke.key, parts);

@@ -55,6 +55,7 @@ pub(super) async fn settle(
                 awaits_no_retry: silent == 0 && first.is_some() && losses.all(|other| other == first),
                 missing: readers.iter().map(|reader| reader.reads.missing()).sum(),
                 passed_on: readers.iter().map(|reader| reader.parts).sum(),
+                ..Observation::default()
             }
         })
         .await

@@ -41,7 +41,7 @@ impl FinalLook {
         processes: &impl Processes,
     ) -> Option<Agreement> {
         self.looks += 1;
-        if look.silent == 0 && look.missing == 0 {
+        if look.is_agreed() {
             return Some(Agreement::Agreed);
         }
         let (waits, normal) = (processes.cpu_waits(), self.after / NORMAL_SHARE);

@@ -114,6 +114,7 @@ impl LastLook<'_> {
                     missing: done.left,
                     passed_on: done.served,
                     awaits_no_retry: true,
+                    ..Observation::default()
                 }
             });
             is_whole &= rounds.await?.how == Agreement::Agreed;

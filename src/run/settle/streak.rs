@@ -19,9 +19,17 @@ pub(super) struct Streak {
     pub since: Duration,
     /// How often a round has disagreed after one that had agreed.
     pub relapses: u32,
+    /// The digest of what all replicas showed in the last round.
+    shown: Option<u64>,
 }
 
 impl Streak {
+    /// Takes the digest of what all replicas show, if they are alike, and tells whether all showed something else a round ago.
+    /// That is no agreement: replicas that are stale by turns may be so in step, and a single one always is.
+    pub fn has_changed(&mut self, shown: Option<u64>) -> bool {
+        std::mem::replace(&mut self.shown, shown).zip(shown).is_some_and(|(before, now)| before != now)
+    }
+
     /// Counts a round that has agreed at `now`, and tells whether there were enough. Each relapse doubles what is asked, as it
     /// has given luck another try.
     pub fn extend(&mut self, now: Duration) -> bool {
@@ -63,6 +71,16 @@ mod tests {
     fn agreement_that_lasts_counts_also_after_a_relapse() {
         assert_eq!([accepted(20, |_| true), accepted(3000, |_| true)], [Some(12), Some(4)]);
         assert_eq!([accepted(20, |round| round > 5), accepted(20, |round| round != 5)], [Some(17), Some(29)]);
+    }
+
+    #[test]
+    fn replicas_that_change_in_step_agree_only_once_they_have_stopped() {
+        let in_step = |state: fn(u64) -> u64| {
+            let mut streak = Streak::default();
+            accepted(20, |round| !streak.has_changed(Some(state(round))))
+        };
+        assert_eq!([in_step(|_| 7), in_step(|round| round.min(5))], [Some(12), Some(29)]);
+        assert_eq!([in_step(|round| round % 2), in_step(|round| round / 5 % 2)], [None, None]);
     }
 
     #[test]

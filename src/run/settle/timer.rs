@@ -4,6 +4,7 @@
 //! while there is progress, and ends when there has been none for the time that the workload sets. Each change counts
 //! as progress only once, so a program that alternates between states does not keep the run waiting for ever.
 
+use std::hash::{DefaultHasher, Hash, Hasher as _};
 use std::time::Duration;
 
 use crate::run::time_limit;
@@ -31,6 +32,20 @@ pub struct Observation {
     /// Whether no retry that waits for a timer can bring what is missing, as when all nodes answer alike, without a write that
     /// one of them had shown.
     pub awaits_no_retry: bool,
+    /// A hash of the values that were shown, for loads in which `missing` does not count what an earlier look had.
+    pub digest: u64,
+}
+
+impl Observation {
+    pub fn is_agreed(&self) -> bool {
+        self.silent == 0 && self.missing == 0
+    }
+
+    pub fn add_to_digest(&mut self, shown: impl Hash) {
+        let mut hasher = DefaultHasher::new();
+        (self.digest, shown).hash(&mut hasher);
+        self.digest = hasher.finish();
+    }
 }
 
 /// Process state consulted when there is no progress.
@@ -123,7 +138,7 @@ impl SettleTimer {
         now: Duration,
         processes: &impl Processes,
     ) -> Option<Agreement> {
-        if look.silent == 0 && look.missing == 0 {
+        if look.is_agreed() {
             return Some(Agreement::Agreed);
         }
         let missing = (look.silent, look.missing);
@@ -410,7 +425,7 @@ mod tests {
             let (mut least, mut most) = (None, 0);
             let mut ended = None;
             for (gap, silent, missing, passed_on) in steps {
-                let look = Observation { silent, missing, passed_on, awaits_no_retry: false };
+                let look = Observation { silent, missing, passed_on, ..Observation::default() };
                 if least.is_none_or(|least| (silent, missing) < least) || passed_on > most {
                     changed = now;
                     least = Some(least.map_or((silent, missing), |least: (u64, u64)| least.min((silent, missing))));

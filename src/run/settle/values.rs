@@ -61,7 +61,7 @@ pub(super) async fn settle(
                 let own = held.iter().zip(waiting.nodes).filter(|(_, node)| shard.contains(node));
                 differing(&own.map(|(held, _)| *held).collect::<Vec<_>>(), &shown)
             };
-            let look = Observation {
+            let mut look = Observation {
                 silent: held.iter().filter(|held| held.is_none()).count() as u64,
                 missing: if shards.is_empty() {
                     differing(&held, &shown)
@@ -69,8 +69,14 @@ pub(super) async fn settle(
                     shards.iter().map(in_shard).sum()
                 },
                 passed_on: passed_on.count,
-                awaits_no_retry: false,
+                ..Observation::default()
             };
+            // Without versions, which some stores raise with each read.
+            for (key, Held { value, .. }) in held.iter().copied().flatten().flatten() {
+                if shown.contains(key) && !value.is_nil() {
+                    look.add_to_digest((key, value));
+                }
+            }
             last = answers;
             look
         })

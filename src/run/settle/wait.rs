@@ -94,7 +94,10 @@ impl<'a, C: Fn() -> bool> SettleWait<'a, C> {
                 let recorded = self.shared.recorder.written().bytes - recorded;
                 record_from = now + Duration::from_secs_f64(recorded as f64 / MAX_RECORDED_RATE);
             }
-            if seen.silent > 0 || seen.missing > 0 {
+            if self.streak.is_some() && streak.has_changed(seen.is_agreed().then_some(seen.digest)) {
+                seen.missing = 1;
+            }
+            if !seen.is_agreed() {
                 if streak.end() {
                     settle_timer.begin_anew();
                 }

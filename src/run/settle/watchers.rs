@@ -46,6 +46,6 @@ fn look(shared: &RunContext) -> Option<Observation> {
         silent: owed.unsubscribed.max(evidence::shut_out(&run).len() as u64),
         missing: owed.events,
         passed_on: owed.received,
-        awaits_no_retry: false,
+        ..Observation::default()
     })
 }

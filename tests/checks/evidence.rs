@@ -149,7 +149,7 @@ fn a_run_is_valid_unless_its_last_three_changes_have_failed() {
 
 /// Tries all outcomes of five writes at B, while A takes all of its own.
 #[test]
-fn a_node_that_has_taken_changes_must_go_on_unless_they_are_for_the_leader() {
+fn each_node_must_take_changes_to_the_end_unless_they_are_for_the_leader() {
     for bits in 0..32_u64 {
         let open = |ending| {
             let build = (0..5).fold(loaded(), |build, turn: u64| {
@@ -159,7 +159,7 @@ fn a_node_that_has_taken_changes_must_go_on_unless_they_are_for_the_leader() {
             });
             open(&ended(read_at(build, "k1", "ABC"), ending))
         };
-        let expected = Vec::from_iter((bits != 0 && bits >> 2 == 0).then_some(Because::Operation));
+        let expected = Vec::from_iter((bits >> 2 == 0).then_some(Because::Operation));
         assert_eq!(open(json!({})), expected, "{bits:05b}");
         assert_eq!(open(json!({"to_leader": ["write"]})), [], "{bits:05b}");
     }

@@ -1,7 +1,7 @@
 //! The system still takes changes in the end. Final operations only read, and each single transaction may abort.
 
 use super::common::{demanded, errors};
-use super::operations::{Calm, GRACE_NS, OF_A_LOAD, grouped, is_disturbed, must_serve};
+use super::operations::{Calm, GRACE_NS, OF_A_LOAD, grouped, is_disturbed, leader_advice, must_serve};
 use super::{Because, Entry};
 use crate::Run;
 use crate::findings::text::at;
@@ -11,7 +11,8 @@ use histories::history::{Op, Outcome};
 struct Tail<'h> {
     /// `None`: at any node.
     node: Option<&'h str>,
-    last: &'h Op,
+    /// `None`: this node has taken none.
+    last: Option<&'h Op>,
     failed: Vec<&'h Op>,
 }
 
@@ -23,14 +24,16 @@ impl Tail<'_> {
 
 pub(super) fn entry(run: &Run) -> Option<Entry> {
     let tails = tails(run, &run.ending?.to_leader);
+    let serving = || Vec::from_iter(tails.iter().filter_map(|tail| tail.last.and(tail.node)));
     let seen = match tails.iter().find(|tail| tail.has_stalled()) {
-        None => Ok(vec![tails.first()?.last.index]),
+        None => Ok(vec![tails.first()?.last?.index]),
         Some(Tail { node, last, failed }) => Err(format!(
-            "no change was acknowledged{} after {}, although {} were tried with all faults lifted{}",
+            "no change was acknowledged{}{}, although {} were tried with all faults lifted{}{}",
             node.map(|node| format!(" at {node}")).unwrap_or_default(),
-            at(last.end_ns()),
+            last.map(|op| format!(" after {}", at(op.end_ns()))).unwrap_or_default(),
             failed.len(),
-            errors(run, failed)
+            errors(run, failed),
+            last.map_or_else(|| leader_advice(run, &failed[0].f, &serving()), |_| String::new())
         )),
     };
     Some(Entry::new(Because::Operation, "changes are acknowledged up to the end", seen))
@@ -43,7 +46,7 @@ pub fn stalled(run: &Run, to_leader: &[String]) -> Vec<Option<String>> {
     stalled.map(|tail| tail.node.map(str::to_owned)).collect()
 }
 
-/// That of the cluster, and then those of the nodes that have taken changes and must go on doing so.
+/// That of the cluster, and then those of the nodes that must take changes.
 fn tails<'h>(run: &Run<'h>, to_leader: &[String]) -> Vec<Tail<'h>> {
     let (history, load) = (run.history, run.load);
     // A state of a crash gets its own write, Maelstrom counts operations, and a lock may stay taken.
@@ -57,7 +60,8 @@ fn tails<'h>(run: &Run<'h>, to_leader: &[String]) -> Vec<Tail<'h>> {
         ops.filter(|op| op.is_load() && load.spec(&op.f).tests_changes(op.input())).collect();
     let calm = Calm::of(run);
     let tail = |node: Option<&'h str>, changes: &[&'h Op]| {
-        let (before, later) = changes.split_at(changes.iter().rposition(|op| op.is_ok())? + 1);
+        let (before, later) =
+            changes.split_at(changes.iter().rposition(|op| op.is_ok()).map_or(0, |at| at + 1));
         // The user's own operations may be refused for good, as when all seats are sold, but not just from a fault on.
         let refused = before.iter().filter(|op| op.outcome == Outcome::Fail);
         let may_refuse = load.custom.is_some()
@@ -67,16 +71,34 @@ fn tails<'h>(run: &Run<'h>, to_leader: &[String]) -> Vec<Tail<'h>> {
                 && op.node.as_ref().is_none_or(|node| !history.may_stay_away(node))
                 && op.returned_ns.is_some_and(|ns| calm.is_undisturbed(op, 0, ns))
         };
-        Some((
-            Tail { node, last: before.last()?, failed: later.iter().copied().filter(is_owed).collect() },
+        (
+            Tail {
+                node,
+                last: before.last().copied(),
+                failed: later.iter().copied().filter(is_owed).collect(),
+            },
             may_refuse,
-        ))
+        )
     };
-    let Some((of_cluster, may_refuse)) = tail(None, &changes) else { return Vec::new() };
+    let (of_cluster, may_refuse) = tail(None, &changes);
+    if of_cluster.last.is_none() {
+        return Vec::new();
+    }
     let is_for_any_node =
         |op: &&Op| to_leader.iter().all(|f| **f != *op.f) && !(may_refuse && op.outcome == Outcome::Fail);
     let nodes = grouped(changes.iter().copied().filter(is_for_any_node), |op| op.node.as_deref());
     let serving = nodes.into_iter().filter(|(node, _)| must_serve(run, node));
-    let of_nodes = serving.filter_map(|(node, changes)| Some(tail(Some(node), &changes)?.0));
+    let of_nodes = serving.map(|(node, changes)| tail(Some(node), &changes).0);
+    let of_nodes = of_nodes.filter(|tail| tail.last.is_some() || owes_a_first(run, tail));
     std::iter::once(of_cluster).chain(of_nodes).collect()
+}
+
+/// Whether a node that has taken no change has to. It may be chance that none came to it before a fault broke it.
+fn owes_a_first(run: &Run, tail: &Tail) -> bool {
+    let first_fault_ns = run.history.faults.iter().map(|fault| fault.began_ns).min().unwrap_or(u64::MAX);
+    // A standby aborts each transaction that writes, and needs no fault for that.
+    let is_of_standby = |op: &&Op| run.load.spec(&op.f).may_fail && op.end_ns() < first_fault_ns;
+    // If the load has shown that the node refuses, that need not be said twice, nor tried again.
+    let is_news = || super::operations::entries(run).iter().all(|entry| entry.open.is_none());
+    tail.has_stalled() && !tail.failed.iter().any(is_of_standby) && is_news()
 }

@@ -206,7 +206,7 @@ fn refused(calm: &Calm, f: &str, ops: &[&Op]) -> Option<String> {
     })
 }
 
-fn leader_advice(run: &Run, f: &str, serving: &[&str]) -> String {
+pub(super) fn leader_advice(run: &Run, f: &str, serving: &[&str]) -> String {
     let (who, advice) = match (serving, loads::spec_in(run.load, f).mutates()) {
         // Maelstrom's clients know no leader.
         _ if serving.is_empty() || run.maelstrom.is_some() => return String::new(),

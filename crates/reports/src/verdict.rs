@@ -286,7 +286,7 @@ fn without_effect(fault: &FaultRow) -> String {
 
 fn void((bypass, fault): (&BypassRow, &FaultRow)) -> String {
     let BypassRow { from, to, seen } = bypass;
-    format!("{from} reached {to} past its link (seen {seen} times), so \"{}\" did not hold", fault.label)
+    format!("{from} reached {to} past its link (seen {seen} times), so \"{}\" may not have held", fault.label)
 }
 
 fn ended_by_themselves(nodes: &[NodeRow]) -> Option<String> {
@@ -491,7 +491,7 @@ mod tests {
         assert_eq!((conclusion.verdict, conclusion.exit_code), (Unknown, 4));
         assert_eq!(
             conclusion.why,
-            ["A reached B past its link (seen 3 times), so \"partition B\" did not hold"]
+            ["A reached B past its link (seen 3 times), so \"partition B\" may not have held"]
         );
     }
 

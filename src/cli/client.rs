@@ -48,6 +48,7 @@ enum Store {
 enum Operation {
     /// Write VALUE under KEY
     Put {
+        /// The key
         key: String,
         /// JSON if it is valid JSON (17, true, "x", [1,2]), else a string
         #[arg(allow_hyphen_values = true)]
@@ -55,6 +56,7 @@ enum Operation {
     },
     /// Read KEY
     Get {
+        /// The key
         key: String,
         /// For quorum stores: strong, eventual or read_your_writes
         #[arg(long, value_name = "LEVEL")]
@@ -64,7 +66,10 @@ enum Operation {
         token: Option<String>,
     },
     /// Delete KEY, for quorum stores
-    Delete { key: String },
+    Delete {
+        /// The key
+        key: String,
+    },
     /// Show the node's status and data
     Status,
     /// Send any other request

@@ -55,11 +55,14 @@ fn row(arg: &Arg) -> (String, String) {
     let long = arg.get_long().map(|long| format!("--{long}"));
     let parts = [arg.get_short().map(|short| format!("-{short},")), long.clone(), value.clone()];
     let mut about = arg.get_help().map(ToString::to_string).unwrap_or_default();
-    let values = Vec::from_iter(arg.get_possible_values().iter().map(|it| format!("`{}`", it.get_name())));
+    let values = arg.get_possible_values().into_iter().filter(|it| !it.is_hide_set());
+    let values = Vec::from_iter(values.map(|it| format!("`{}`", it.get_name())));
     if !values.is_empty() && !arg.is_hide_possible_values_set() {
         write!(about, " ({})", values.join(", ")).unwrap();
     }
-    if let ([default], true) = (arg.get_default_values(), takes_value) {
+    if let ([default], true) = (arg.get_default_values(), takes_value)
+        && !default.is_empty()
+    {
         write!(about, " [default: {}]", default.display()).unwrap();
     }
     let [name, about] = [Vec::from_iter(parts.into_iter().flatten()).join(" "), about.replace('<', "\\<")]

@@ -132,18 +132,17 @@ fn tables(document: &Json) -> String {
             "checks" => {
                 sections += "The keys are the names in [Checks](checks.md), and those of your own [checkers](../guides/own-checkers.md). It is required unless there are such.\n"
             }
-            "group" => {
+            "group" | "job" => {
                 let cluster = &document["properties"]["cluster"]["properties"];
                 let (same, own): (Vec<_>, Vec<_>) =
                     keys(table).partition(|(name, key)| cluster[name] == **key);
                 let same = Vec::from_iter(same.iter().map(|(name, _)| format!("`{name}`"))).join(", ");
                 let own: String = own.iter().map(|(name, _)| row(table, "", name)).collect();
-                let page = "[Groups](../guides/groups-and-upgrades.md#groups)";
-                write!(
-                    sections,
-                    "\n{HEAD}{own}\nThese are as in `[cluster]`: {same}. {page} says which are inherited.\n"
-                )
-                .unwrap();
+                let inherited = match name.as_str() {
+                    "group" => " [Groups](../guides/groups-and-upgrades.md#groups) says which are inherited.",
+                    _ => "",
+                };
+                write!(sections, "\n{HEAD}{own}\nThese are as in `[cluster]`: {same}.{inherited}\n").unwrap();
             }
             _ => write!(sections, "\n{HEAD}{}", rows(table, "")).unwrap(),
         }

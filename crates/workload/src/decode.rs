@@ -72,7 +72,7 @@ pub(super) const KEYS: &[Key] = &[
     ),
     key(
         "commands",
-        "a table for each command that `run` can name, and that `[chaos]`, hunts and the lab can use",
+        "a table for each command that `run` can name, and that `[chaos]`, hunts and the live cluster can use",
         sections::maintenance::commands_schema,
     ),
     key("needs", "what must be installed; the run ends with exit code 4 if it is not", || {

@@ -395,7 +395,8 @@ fn a_broken_run() {
     - node C never became ready again within 5 s: connection refused
     - the fault "kill B" at 3.0 s did not take effect: B's process was signalled and
       did not end
-    - A reached C past its link (seen 5 times), so "partition A | B C" may not have held
+    - A reached C past its link (seen 5 times), so "partition A | B C" may not have
+      held
     All files of the run are in results/outage/2026-01-31T10-15-00Z-seed42
     Run it again with the same seed:
       harness run workloads/outage.toml --seed 42

@@ -165,6 +165,40 @@ fn each_node_must_take_changes_to_the_end_unless_they_are_for_the_leader() {
     }
 }
 
+#[test]
+fn only_a_node_that_aborts_transactions_before_any_fault_is_a_standby() {
+    let is_blamed = |outcome: &str, fault_ms: u64| {
+        let contract = json!({"nodes": NODES, "load": "txn"}).to_string();
+        let build = Build { contract, ..history("disk") }.restart("C", fault_ms, fault_ms + 10);
+        let txn = |build: Build, (node, outcome, ms): (&str, &str, u64)| {
+            let step = if ms < 1000 { json!(["append", "k1", ms]) } else { json!(["r", "k1", [300]]) };
+            let head = format!(r#""process":{ms},"f":"txn","node":"{node}","value":[{step}]"#);
+            build
+                .raw(ms, &format!(r#"{head},"type":"invoke""#))
+                .raw(ms + 1, &format!(r#"{head},"type":"{outcome}""#))
+        };
+        let turns = [
+            ("A", "ok", 300),
+            ("B", outcome, 210),
+            ("B", outcome, 220),
+            ("B", outcome, 230),
+            ("A", "ok", 1100),
+        ];
+        let build = turns.into_iter().fold(build, txn).event(1001, "phase", None, "\"settle\"");
+        let results = results(&ended(build, json!({})), "serializable");
+        results.why.iter().any(|why| why.starts_with("no change was acknowledged at B"))
+    };
+    assert_eq!([is_blamed("fail", 800), is_blamed("fail", 100), is_blamed("info", 800)], [false, true, true]);
+}
+
+#[test]
+fn the_node_that_refuses_changes_is_named_also_if_it_was_asked_last() {
+    let build =
+        (100..103).fold(loaded(), |it, ms| it.write_as("fail", ms, "B", ("k2", ms as i64), "", [ms, ms + 1]));
+    let why = results(&ended(read_at(build, "k1", "ABC"), json!({})), "linearizability").why.concat();
+    assert!(why.starts_with("no change was acknowledged at B") && why.contains("A is the leader"), "{why}");
+}
+
 /// Tries all outcomes of three writes, of which the first two set up the scenario.
 #[test]
 fn one_request_of_a_premise_must_succeed() {

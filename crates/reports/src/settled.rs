@@ -2,6 +2,7 @@
 
 use super::evidence::{self, number};
 use super::results::{CheckRow, Results};
+use checks::evidence::{Because, open};
 use checks::{Measures, Need, Run, Verdict};
 use histories::history::Phase;
 use histories::history::model::Agreement;
@@ -84,8 +85,11 @@ pub(super) fn settled(results: &Results) -> Option<String> {
                 None => {
                     let looks_for_losses =
                         |check: &CheckRow| check.reads(Replica::Answers) || check.needs(Need::FinalReads);
+                    let has_relapsed =
+                        open(&results.evidence).any(|(because, _)| because == Because::Agreement);
                     let what = match (end.missing, log) {
                         (0, _) => "Not every replica could be read at the end",
+                        _ if has_relapsed => "What the nodes showed did not stay the same",
                         (_, Some(log)) if log.stats.contains_key("only_order_differs") => {
                             "The logs have the same messages in different orders"
                         }

@@ -94,14 +94,16 @@ impl<'a, C: Fn() -> bool> SettleWait<'a, C> {
                 let recorded = self.shared.recorder.written().bytes - recorded;
                 record_from = now + Duration::from_secs_f64(recorded as f64 / MAX_RECORDED_RATE);
             }
-            if self.streak.is_some() && streak.has_changed(seen.is_agreed().then_some(seen.digest)) {
-                seen.missing = 1;
+            let has_changed =
+                self.streak.is_some() && streak.has_changed(seen.is_agreed().then_some(seen.digest));
+            seen.missing += u64::from(has_changed);
+            let is_accident = !seen.is_agreed() && streak.end();
+            if is_accident {
+                settle_timer.begin_anew();
             }
-            if !seen.is_agreed() {
-                if streak.end() {
-                    settle_timer.begin_anew();
-                }
-            } else if !streak.extend(now) && self.streak.is_some() {
+            let is_unconfirmed = seen.is_agreed() && !streak.extend(now) && self.streak.is_some();
+            // A write of unknown outcome may take effect at any time, also later than `after`.
+            if is_unconfirmed || has_changed && is_accident {
                 if (self.cut_short)() {
                     return None;
                 }

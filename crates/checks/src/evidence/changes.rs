@@ -25,7 +25,10 @@ impl Tail<'_> {
 pub(super) fn entry(run: &Run) -> Option<Entry> {
     let tails = tails(run, &run.ending?.to_leader);
     let serving = || Vec::from_iter(tails.iter().filter_map(|tail| tail.last.and(tail.node)));
-    let seen = match tails.iter().find(|tail| tail.has_stalled()) {
+    // After the heal only stalled nodes are asked, so their failures are also the last ones of the cluster.
+    let is_partial = tails.iter().any(|tail| tail.node.is_some() && tail.failed.is_empty());
+    let stalled = tails.iter().filter(|tail| tail.has_stalled());
+    let seen = match stalled.min_by_key(|tail| is_partial && tail.node.is_none()) {
         None => Ok(vec![tails.first()?.last?.index]),
         Some(Tail { node, last, failed }) => Err(format!(
             "no change was acknowledged{}{}, although {} were tried with all faults lifted{}{}",
@@ -97,7 +100,9 @@ fn tails<'h>(run: &Run<'h>, to_leader: &[String]) -> Vec<Tail<'h>> {
 fn owes_a_first(run: &Run, tail: &Tail) -> bool {
     let first_fault_ns = run.history.faults.iter().map(|fault| fault.began_ns).min().unwrap_or(u64::MAX);
     // A standby aborts each transaction that writes, and needs no fault for that.
-    let is_of_standby = |op: &&Op| run.load.spec(&op.f).may_fail && op.end_ns() < first_fault_ns;
+    let is_of_standby = |op: &&Op| {
+        run.load.spec(&op.f).may_fail && op.outcome == Outcome::Fail && op.returned_ns < Some(first_fault_ns)
+    };
     // If the load has shown that the node refuses, that need not be said twice, nor tried again.
     let is_news = || super::operations::entries(run).iter().all(|entry| entry.open.is_none());
     tail.has_stalled() && !tail.failed.iter().any(is_of_standby) && is_news()

@@ -170,6 +170,7 @@ fn only_a_node_that_aborts_transactions_before_any_fault_is_a_standby() {
     let is_blamed = |outcome: &str, fault_ms: u64| {
         let contract = json!({"nodes": NODES, "load": "txn"}).to_string();
         let build = Build { contract, ..history("disk") }.restart("C", fault_ms, fault_ms + 10);
+        let build = build.event(fault_ms + 20, "ready", Some("C"), "{}");
         let txn = |build: Build, (node, outcome, ms): (&str, &str, u64)| {
             let step = if ms < 1000 { json!(["append", "k1", ms]) } else { json!(["r", "k1", [300]]) };
             let head = format!(r#""process":{ms},"f":"txn","node":"{node}","value":[{step}]"#);

@@ -31,10 +31,21 @@ pub struct Capacity<'a> {
     pub are_alike: bool,
 }
 
-impl Capacity<'_> {
+impl<'a> Capacity<'a> {
     /// This many, whatever the load.
     pub fn fixed(most: usize) -> Self {
         Capacity { most, by_load: None, are_alike: false }
+    }
+
+    /// As many runs of one program as the load of the `host` allows.
+    pub fn of_alike(host: &'a HostWatch) -> Self {
+        Capacity { most: most_jobs(), by_load: Some(host), are_alike: true }
+    }
+
+    /// The same for runs that may be simulated. The load says nothing then: each keeps a CPU busy, and none is harmed by that.
+    #[must_use]
+    pub fn simulated_if(self, are_simulated: bool) -> Self {
+        if are_simulated && self.by_load.is_some() { Self::fixed(default_jobs()) } else { self }
     }
 
     /// Whether another run fits beside those that have been running for the times `ages`.

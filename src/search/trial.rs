@@ -16,7 +16,7 @@ use crate::output::{disk, file};
 use crate::run::folder::{self, Folder};
 use crate::runner::host::HostWatch;
 use crate::runner::process::{self, RunEnd};
-use crate::runner::{self, Capacity, Stop, own_network};
+use crate::runner::{Capacity, Stop, own_network};
 use checks::Capability;
 use reports::results::Results;
 use reports::verdict::EXIT_INVALID;
@@ -122,13 +122,7 @@ impl Trials {
 
     /// How many trials of `workload` may run at once. Those that would share a folder or a port run one after another.
     pub fn capacity(&self, workload: &PlainWorkload) -> Capacity<'_> {
-        match self.capacity_in_real_time(workload) {
-            // Each keeps a core busy, and none is harmed by a busy machine.
-            capacity if self.are_simulated && capacity.by_load.is_some() => {
-                Capacity::fixed(runner::default_jobs())
-            }
-            capacity => capacity,
-        }
+        self.capacity_in_real_time(workload).simulated_if(self.are_simulated)
     }
 
     pub fn capacity_in_real_time(&self, workload: &PlainWorkload) -> Capacity<'_> {
@@ -145,7 +139,7 @@ impl Trials {
             _ if !workload.offer().has(Capability::OwnCluster) => Capacity::fixed(1),
             Some(jobs) => Capacity::fixed(jobs),
             None if shares() => Capacity::fixed(1),
-            None => Capacity { most: runner::most_jobs(), by_load: Some(&self.host), are_alike: true },
+            None => Capacity::of_alike(&self.host),
         }
     }
 

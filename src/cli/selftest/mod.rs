@@ -150,9 +150,7 @@ fn run_all(args: &SelftestArgs, cases: &[Case], workloads: &Path) -> io::Result<
     let host = HostWatch::start(&args.results);
     let capacity = match args.jobs {
         Some(jobs) => Capacity::fixed(jobs.into()),
-        // A simulation keeps a CPU busy, and its result does not depend on the load.
-        None if args.time.flag().is_some() => Capacity::fixed(runner::default_jobs()),
-        None => Capacity { most: runner::most_jobs(), by_load: Some(&host), are_alike: true },
+        None => Capacity::of_alike(&host).simulated_if(args.time.flag().is_some()),
     };
     let perform = |&(place, seed): &(usize, u64)| {
         let period = host.begin();

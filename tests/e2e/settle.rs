@@ -157,15 +157,29 @@ cases! {
     }
 }
 
+fn alone(name: &'static str, node: &str, more: &[&str]) -> (Lab, Ended) {
+    let command = format!("cluster.command={} --id A --port {{{{ port }}}}", python(node));
+    let spec = Spec { settle: "1s", checks: "linearizability = \"required\"", ..Spec::new(name) };
+    spec.run_with(
+        &[&["--json", "--quiet", "--set", "cluster.nodes=[\"A\"]", "--set", &command], more].concat(),
+    )
+}
+
 /// A single node never differs from another, and neither do nodes that take their turns in step.
 #[test]
 #[ignore = "slow tier: needs python3"]
 fn a_state_that_alternates_has_not_settled() {
-    let command =
-        format!("cluster.command={} --id A --port {{{{ port }}}}", python("hostile/stale_by_turns.py"));
-    let spec = Spec { settle: "1s", checks: "linearizability = \"required\"", ..Spec::new("by-turns") };
-    let (_lab, ended) =
-        spec.run_with(&["--json", "--quiet", "--set", "cluster.nodes=[\"A\"]", "--set", &command]);
+    let (_lab, ended) = alone("by-turns", "hostile/stale_by_turns.py", &[]);
     let results = ended.expect_code(3).json();
     assert!(results["why"].to_string().contains("but did not stay so"), "{}", results["why"]);
+}
+
+#[test]
+#[ignore = "slow tier: needs python3"]
+fn a_write_of_unknown_outcome_may_land_later_than_after() {
+    let (lab, ended) =
+        alone("late-write", "hostile/late_write.py", &["--set", "settle={ after = \"200ms\" }"]);
+    ended.expect_code(0);
+    let history = std::fs::read_to_string(lab.history()).unwrap();
+    assert!(history.contains(r#""relapses":1"#), "the write did not land between two rounds");
 }

@@ -23,16 +23,34 @@ pub(super) struct Streak {
     shown: Option<u64>,
 }
 
+/// What one round of reads has shown.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Round {
+    /// The replicas have agreed in enough rounds.
+    Confirmed,
+    /// They agree, but not yet for long enough.
+    Unconfirmed,
+    /// They are alike, but all showed something else a round ago. That is no agreement: replicas that are stale by turns may be
+    /// so in step, and a single one always is.
+    Changed { is_accident: bool },
+    /// They are not alike. After an accident the nodes get all their time again.
+    Differed { is_accident: bool },
+}
+
 impl Streak {
-    /// Takes the digest of what all replicas show, if they are alike, and tells whether all showed something else a round ago.
-    /// That is no agreement: replicas that are stale by turns may be so in step, and a single one always is.
-    pub fn has_changed(&mut self, shown: Option<u64>) -> bool {
-        std::mem::replace(&mut self.shown, shown).zip(shown).is_some_and(|(before, now)| before != now)
+    /// Counts the round that ended at `now`. `shown` is the digest of what all replicas show, if they are alike.
+    pub fn count(&mut self, shown: Option<u64>, now: Duration) -> Round {
+        match (std::mem::replace(&mut self.shown, shown), shown) {
+            (_, None) => Round::Differed { is_accident: self.end() },
+            (Some(before), Some(shown)) if before != shown => Round::Changed { is_accident: self.end() },
+            _ if self.extend(now) => Round::Confirmed,
+            _ => Round::Unconfirmed,
+        }
     }
 
     /// Counts a round that has agreed at `now`, and tells whether there were enough. Each relapse doubles what is asked, as it
     /// has given luck another try.
-    pub fn extend(&mut self, now: Duration) -> bool {
+    fn extend(&mut self, now: Duration) -> bool {
         if self.rounds == 0 {
             self.since = now;
         }
@@ -42,8 +60,8 @@ impl Streak {
             || self.rounds >= SLOW_ROUNDS * factor && now - self.since >= LONG * factor
     }
 
-    /// Counts a round that has not agreed, and tells whether the nodes get all their time again.
-    pub fn end(&mut self) -> bool {
+    /// Counts a round that has not agreed, and tells whether it may be an accident.
+    fn end(&mut self) -> bool {
         let is_relapse = std::mem::take(&mut self.rounds) > 0;
         self.relapses += u32::from(is_relapse);
         is_relapse && self.relapses <= ACCIDENTS
@@ -56,15 +74,24 @@ mod tests {
     use histories::seed::Rng;
 
     /// The first of 1000 rounds, each of `ms`, after which the agreement counts.
-    fn accepted(ms: u64, mut agrees: impl FnMut(u64) -> bool) -> Option<u64> {
+    fn confirmed(ms: u64, mut shown: impl FnMut(u64) -> Option<u64>) -> Option<u64> {
         let mut streak = Streak::default();
-        (1..=1000).find(|round| {
-            let is_agreed = agrees(*round);
-            if !is_agreed {
-                streak.end();
-            }
-            is_agreed && streak.extend(Duration::from_millis(round * ms))
-        })
+        (1..=1000)
+            .find(|round| streak.count(shown(*round), Duration::from_millis(round * ms)) == Round::Confirmed)
+    }
+
+    /// The same for replicas that have one state whenever they agree.
+    fn accepted(ms: u64, mut agrees: impl FnMut(u64) -> bool) -> Option<u64> {
+        confirmed(ms, |round| agrees(round).then_some(0))
+    }
+
+    #[test]
+    fn two_late_writes_are_accidents_and_a_third_is_not() {
+        let mut streak = Streak::default();
+        let rounds = [1, 2, 2, 3, 3, 4].map(|shown| streak.count(Some(shown), Duration::ZERO));
+        let expected =
+            [true, true, false].map(|is_accident| [Round::Unconfirmed, Round::Changed { is_accident }]);
+        assert_eq!(rounds, expected.as_flattened());
     }
 
     #[test]
@@ -75,10 +102,7 @@ mod tests {
 
     #[test]
     fn replicas_that_change_in_step_agree_only_once_they_have_stopped() {
-        let in_step = |state: fn(u64) -> u64| {
-            let mut streak = Streak::default();
-            accepted(20, |round| !streak.has_changed(Some(state(round))))
-        };
+        let in_step = |state: fn(u64) -> u64| confirmed(20, |round| Some(state(round)));
         assert_eq!([in_step(|_| 7), in_step(|round| round.min(5))], [Some(12), Some(29)]);
         assert_eq!([in_step(|round| round % 2), in_step(|round| round / 5 % 2)], [None, None]);
     }

@@ -71,11 +71,11 @@ pub(super) async fn settle(
                 passed_on: passed_on.count,
                 ..Observation::default()
             };
-            // Without versions, which some stores raise with each read.
-            for (key, Held { value, .. }) in held.iter().copied().flatten().flatten() {
-                if shown.contains(key) && !value.is_nil() {
-                    look.add_to_digest((key, value));
-                }
+            if look.missing == 0 {
+                // Without versions, which some stores raise with each read.
+                let values = held.iter().copied().flatten().flatten().map(|(key, held)| (key, &held.value));
+                let used = values.filter(|(key, value)| shown.contains(key) && !value.is_nil());
+                used.for_each(|entry| look.add_to_digest(entry));
             }
             last = answers;
             look

@@ -6,7 +6,7 @@ use std::hash::{DefaultHasher, Hash, Hasher as _};
 use std::time::{Duration, Instant};
 
 use super::final_look::FinalLook;
-use super::streak::Streak;
+use super::streak::{Round, Streak};
 use super::timer::{LONGEST_RETRY, Observation, Processes, SettleTimer};
 use crate::run::context::RunContext;
 use clients::load::Prober;
@@ -94,16 +94,22 @@ impl<'a, C: Fn() -> bool> SettleWait<'a, C> {
                 let recorded = self.shared.recorder.written().bytes - recorded;
                 record_from = now + Duration::from_secs_f64(recorded as f64 / MAX_RECORDED_RATE);
             }
-            let has_changed =
-                self.streak.is_some() && streak.has_changed(seen.is_agreed().then_some(seen.digest));
-            seen.missing += u64::from(has_changed);
-            let is_accident = !seen.is_agreed() && streak.end();
-            if is_accident {
+            let round = streak.count(seen.is_agreed().then_some(seen.digest), now);
+            if let Round::Changed { is_accident: true } | Round::Differed { is_accident: true } = round {
                 settle_timer.begin_anew();
             }
-            let is_unconfirmed = seen.is_agreed() && !streak.extend(now) && self.streak.is_some();
-            // A write of unknown outcome may take effect at any time, also later than `after`.
-            if is_unconfirmed || has_changed && is_accident {
+            let looks_again = match round {
+                _ if self.streak.is_none() => false,
+                Round::Confirmed | Round::Differed { .. } => false,
+                // A write of unknown outcome may take effect at any time, also later than `after`.
+                Round::Unconfirmed | Round::Changed { is_accident: true } => true,
+                Round::Changed { is_accident: false } => {
+                    // At least one value is not what it was; the digest does not tell how many.
+                    seen.missing = 1;
+                    false
+                }
+            };
+            if looks_again {
                 if (self.cut_short)() {
                     return None;
                 }

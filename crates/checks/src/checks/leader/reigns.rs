@@ -21,7 +21,11 @@ pub(super) fn overlap<'h>(
     with_terms: &[LeaderClaim],
 ) -> Option<(NodeId, NodeId)> {
     let named: BTreeSet<NodeId> = with_terms.iter().map(|led| led.node).collect();
-    let mut reigns = reigns(facts, answers.collect());
+    let answers = Vec::from_iter(answers);
+    if answers.iter().all(|(_, node)| named.contains(node)) {
+        return None;
+    }
+    let mut reigns = reigns(facts, answers);
     reigns.sort_by_key(|reign| reign.from_ns);
     let mut open: Vec<Reign> = Vec::new();
     for reign in reigns {

@@ -229,13 +229,64 @@ fn replicas_that_have_agreed_must_stay_so() {
     );
 }
 
-#[test]
-fn a_version_must_differ_and_serve_although_it_is_rolled_back() {
+/// B runs the version v2 from 200 to 600 ms.
+fn rolled_back() -> Build {
     let switch = |build: Build, version: &str, ms: u64| {
         let seen = json!({"of_fault": ms, "node": "B", "what": "version", "version": version, "at_ms": ms});
         build.event(ms, "machine", None, &seen.to_string()).restart("B", ms, ms + 10)
     };
-    let rolled_back = || read_at(switch(switch(loaded(), "v2", 200), "initial", 600), "k1", "ABC");
+    read_at(switch(switch(loaded(), "v2", 200), "initial", 600), "k1", "ABC")
+}
+
+const A_LEADS: [(&str, u64); 3] = [("leader", 1), ("follower", 1), ("follower", 1)];
+
+/// Tries all ways in which a new version of a follower can be asked and answer, beside a follower that serves or not.
+#[test]
+fn a_version_at_a_follower_must_serve_what_followers_serve_or_tell_its_role() {
+    for bits in 0..16 {
+        let [others_serve, is_asked, serves, tells] = [1, 2, 4, 8].map(|bit| bits & bit != 0);
+        let build = rolled_back().event(220, "ready", Some("B"), "{}").statuses(A_LEADS, [50, 190]);
+        let mut build = asked(asked(build, "C", "k1", others_serve, 100), "A", "k1", true, 400);
+        if is_asked {
+            build = asked(build, "B", "k1", serves, 300);
+        }
+        let status = |kind: &str| format!(r#""process":901,"f":"status","node":"B","type":"{kind}""#);
+        let build = match tells {
+            true => build.status(901, "B", "follower", Some(1), [250, 255]),
+            false => build.raw(250, &status("invoke")).raw(255, &status("fail")),
+        };
+        let works = is_asked && serves || tells && !(is_asked && others_serve);
+        assert_eq!(
+            open(&ended(build, json!({}))),
+            Vec::from_iter((!works).then_some(Because::Version)),
+            "{bits:04b}"
+        );
+    }
+}
+
+#[test]
+fn a_follower_may_refuse_changes_only_if_no_follower_takes_them() {
+    let open_with = |role_of_b: &str, outcome_at_c: &str, later_role_of_c: &str| {
+        let build = loaded().statuses([A_LEADS[0], (role_of_b, 1), A_LEADS[2]], [50, 600]).status(
+            902,
+            "C",
+            later_role_of_c,
+            Some(2),
+            [900, 905],
+        );
+        let build = build.write_as(outcome_at_c, 5, "C", ("k2", 8), "", [100, 110]);
+        let build = (200..203)
+            .fold(build, |it, ms| it.write_as("fail", ms, "B", ("k2", ms as i64), "", [ms, ms + 1]));
+        open(&ended(read_at(build.write(0, "A", ("k2", 9), "", [300, 310]), "k1", "ABC"), json!({})))
+    };
+    assert_eq!(open_with("follower", "ok", "follower"), [Because::Operation]);
+    assert_eq!(open_with("learner", "ok", "follower"), []);
+    assert_eq!(open_with("follower", "fail", "follower"), []);
+    assert_eq!(open_with("follower", "ok", "leader"), [], "C may have led before its status said so");
+}
+
+#[test]
+fn a_version_must_differ_and_serve_although_it_is_rolled_back() {
     let up = |is_served| asked(rolled_back().event(220, "ready", Some("B"), "{}"), "B", "k1", is_served, 300);
     let beside = |build| asked(build, "A", "k1", true, 400);
     assert_eq!(open(&ended(up(true), json!({}))), []);

@@ -170,11 +170,15 @@ fn messages_that_were_never_delivered_are_counted() {
 
 /// Twenty writes at each node; B and C refuse all but one. `roles`: the claims of the nodes.
 fn refusing(roles: Option<[&str; 3]>, serving: &str) -> Build {
+    refusing_but_in(Some(3), roles, serving)
+}
+
+fn refusing_but_in(served_round: Option<u64>, roles: Option<[&str; 3]>, serving: &str) -> Build {
     let mut build = quorum("disk", 2, 2);
     for round in 0..20 {
         for (place, node) in ["A", "B", "C"].into_iter().enumerate() {
             let (ms, value) = (4_000 + 500 * round, (10 * round + place as u64) as i64);
-            let kind = if node == serving || round == 3 { "ok" } else { "fail" };
+            let kind = if node == serving || Some(round) == served_round { "ok" } else { "fail" };
             let said = Said::write("k", value, "", "").kind(kind);
             build = build.does(place as u64, node, said, [ms, ms + 5]);
             if let Some(roles) = roles {
@@ -213,8 +217,10 @@ fn a_system_that_refuses_everything_violates_nothing() {
     assert_eq!(found.len(), 1);
     assert!(found[0].starts_with("B and C did not serve 38 of 40 operations `write`"), "{found:?}");
     assert!(found[0].contains("--set cluster.leader=A, or --set load.route.write=leader"), "{found:?}");
-    // Followers may refuse if there is a leader that accepts writes.
-    assert!(told(refusing(Some(["leader", "follower", "follower"]), "A")).is_empty());
+    // Followers may refuse if there is a leader that accepts writes, unless they have shown that they take writes too.
+    let roles = Some(["leader", "follower", "follower"]);
+    assert!(told(refusing_but_in(None, roles, "A")).is_empty());
+    assert_eq!(told(refusing(roles, "A")), found);
     let nobody = told(refusing(Some(["follower", "candidate", "follower"]), ""));
     assert!(nobody[0].starts_with("A, B and C did not serve 57 of 60"), "{nobody:?}");
     // A fault or a slow election may be the reason.

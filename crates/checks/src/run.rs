@@ -6,6 +6,7 @@ use std::sync::OnceLock;
 use crate::Setup;
 use crate::copies::Copies;
 use crate::facts::finals::Finals;
+use crate::facts::roles::Roles;
 use crate::facts::routed::BROADCAST;
 use crate::facts::{Facts, failover, final_answers, past_links, refusals, swaps};
 use crate::offer::{EXTERNAL, FAILOVER, MEMBERS, Offer, SHARDS};
@@ -18,7 +19,7 @@ use histories::history::model::Settled;
 use histories::history::nemesis::Premise;
 use histories::history::routed::Goals;
 use histories::history::suspended::Suspension;
-use histories::history::{History, Phase};
+use histories::history::{History, Op, Phase};
 use loads::watch::Promise;
 use loads::{Load, RunRecord};
 
@@ -75,6 +76,7 @@ pub struct Run<'h> {
     copies: OnceLock<Copies<'h>>,
     facts: OnceLock<Facts<'h>>,
     finals: OnceLock<Result<Finals<'h>, String>>,
+    roles: OnceLock<Roles<'h>>,
     calls: OnceLock<Option<Calls>>,
 }
 
@@ -128,6 +130,12 @@ impl<'h> Run<'h> {
         }
     }
 
+    /// Whether `op` did not succeed at a node that could leave it to the leader.
+    pub(crate) fn is_left_to_leader(&self, op: &Op) -> bool {
+        let is_routed = || self.ending.is_some_and(|ending| ending.to_leader.iter().any(|f| **f == *op.f));
+        !op.is_ok() && self.roles.get_or_init(|| Roles::of(self.history, self.load)).explain(op, is_routed())
+    }
+
     /// A part of this run's history, to be judged by itself.
     pub(crate) fn part<'p>(&'p self, history: &'p History) -> Run<'p> {
         let Run { mismatches, maelstrom, shards, setup, delivery, watched, .. } = *self;
@@ -177,6 +185,7 @@ impl<'h> Run<'h> {
             copies: OnceLock::new(),
             facts: OnceLock::new(),
             finals: OnceLock::new(),
+            roles: OnceLock::new(),
             calls: OnceLock::new(),
         }
     }

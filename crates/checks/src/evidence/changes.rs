@@ -1,5 +1,7 @@
 //! The system still takes changes in the end. Final operations only read, and each single transaction may abort.
 
+use std::cell::LazyCell;
+
 use super::common::{demanded, errors};
 use super::operations::{Calm, GRACE_NS, OF_A_LOAD, grouped, is_disturbed, leader_advice, must_serve};
 use super::{Because, Entry};
@@ -45,7 +47,10 @@ pub(super) fn entry(run: &Run) -> Option<Entry> {
 /// The nodes at which a client has to go on until a change succeeds; `None` stands for any node. `to_leader`: the operations
 /// that clients send to the leader.
 pub fn stalled(run: &Run, to_leader: &[String]) -> Vec<Option<String>> {
-    let stalled = tails(run, to_leader).into_iter().filter(Tail::has_stalled);
+    // If the load has already shown that a node refuses everything, it need not be tried again.
+    let is_news = LazyCell::new(|| super::operations::entries(run).iter().all(|entry| entry.open.is_none()));
+    let tails = tails(run, to_leader).into_iter();
+    let stalled = tails.filter(|tail| tail.has_stalled() && (tail.last.is_some() || *is_news));
     stalled.map(|tail| tail.node.map(str::to_owned)).collect()
 }
 
@@ -93,6 +98,8 @@ fn tails<'h>(run: &Run<'h>, to_leader: &[String]) -> Vec<Tail<'h>> {
     let serving = nodes.into_iter().filter(|(node, _)| must_serve(run, node));
     let of_nodes = serving.map(|(node, changes)| tail(Some(node), &changes).0);
     let of_nodes = of_nodes.filter(|tail| tail.last.is_some() || owes_a_first(run, tail));
+    // The last failure decides: what a node has failed as the leader, it cannot make up for once it follows.
+    let of_nodes = of_nodes.filter(|tail| tail.failed.last().is_none_or(|op| !run.is_left_to_leader(op)));
     std::iter::once(of_cluster).chain(of_nodes).collect()
 }
 
@@ -103,7 +110,5 @@ fn owes_a_first(run: &Run, tail: &Tail) -> bool {
     let is_of_standby = |op: &&Op| {
         run.load.spec(&op.f).may_fail && op.outcome == Outcome::Fail && op.returned_ns < Some(first_fault_ns)
     };
-    // If the load has shown that the node refuses, that need not be said twice, nor tried again.
-    let is_news = || super::operations::entries(run).iter().all(|entry| entry.open.is_none());
-    tail.has_stalled() && !tail.failed.iter().any(is_of_standby) && is_news()
+    tail.has_stalled() && !tail.failed.iter().any(is_of_standby)
 }

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use super::common::{demanded, errors, keys};
 use super::{Because, Entry};
-use crate::facts::followers::{follows, names_another};
+use crate::facts::followers::names_another;
 use crate::findings::text::{at, counted};
 use crate::{CheckMode, Run};
 use histories::history::ending::Ending;
@@ -204,7 +204,7 @@ impl<'r, 'h> Finals<'r, 'h> {
         if is_closed
             || self.ending.referring.iter().any(|own| own == node)
             || names_another(last)
-            || self.are_of_load && follows(history, node)
+            || self.are_of_load && self.run.is_left_to_leader(last)
         {
             return Some(last);
         }

@@ -8,7 +8,6 @@ use std::collections::BTreeMap;
 
 use super::common::{demanded, errors};
 use super::{Because, Entry};
-use crate::facts::followers::follows;
 use crate::facts::outages::{Outages, RECOVERS_NS, main_phase};
 use crate::findings::text::{at, list};
 use crate::offer::Capability;
@@ -143,19 +142,21 @@ pub(super) fn is_disturbed(history: &History, op: &Op, grace_ns: u64) -> bool {
 
 /// Whether this node has to serve, and not just some node.
 pub(super) fn must_serve(run: &Run, node: &str) -> bool {
-    demanded(run).is_none() && !follows(run.history, node) && !run.history.may_stay_away(node)
+    demanded(run).is_none() && !run.history.may_stay_away(node)
 }
 
-/// Says so if the cluster, or a node that is no follower, served none of `ops` from some moment on.
+/// Says so if the cluster, or a node that must serve, served none of `ops` from some moment on.
 fn given_up(calm: &Calm, f: &str, ops: &[&Op]) -> Option<String> {
     let run = calm.run;
-    let since = |place: String, ops: &[&Op]| {
+    let since = |node: Option<&str>, ops: &[&Op]| {
         let served = ops.iter().rposition(|op| op.is_ok())?;
-        let later: Vec<&Op> =
-            ops[served + 1..].iter().copied().filter(|op| calm.demands(op, RECOVERS_NS)).collect();
+        let is_owed =
+            |op: &&Op| calm.demands(op, RECOVERS_NS) && !(node.is_some() && run.is_left_to_leader(op));
+        let later: Vec<&Op> = ops[served + 1..].iter().copied().filter(is_owed).collect();
         let later = unexplained(run, later);
         have_lasted(&later).then(|| {
             let (when, errors) = (at(ops[served].end_ns()), errors(run, &later));
+            let place = node.map(|node| format!(" at {node}")).unwrap_or_default();
             let which = if run.load.spec(f).steps(later[0].input()).iter().any(Step::writes) {
                 " with a write"
             } else {
@@ -164,18 +165,16 @@ fn given_up(calm: &Calm, f: &str, ops: &[&Op]) -> Option<String> {
             format!("no `{f}`{which} succeeded{place} after {when}{errors}{}", calm.although())
         })
     };
-    since(String::new(), ops).or_else(|| {
+    since(None, ops).or_else(|| {
         run.ending.filter(|ending| ending.to_leader.iter().all(|own| own != f))?;
         let nodes = grouped(ops.iter().copied(), |op| op.node.as_deref());
-        nodes
-            .iter()
-            .find_map(|(node, ops)| since(format!(" at {node}"), ops).filter(|_| must_serve(run, node)))
+        nodes.iter().find_map(|(node, ops)| since(Some(node), ops).filter(|_| must_serve(run, node)))
     })
 }
 
 /// Names the nodes that failed most of `ops`, and also most of the later ones, so that a slow start does not count.
 fn refused(calm: &Calm, f: &str, ops: &[&Op]) -> Option<String> {
-    let (run, history) = (calm.run, calm.run.history);
+    let run = calm.run;
     let all_nodes = run.hides_nodes().then_some("the nodes");
     // The end of a process is recorded with a delay.
     let is_whole = |ns: u64| calm.outages.most_during(ns, ns.saturating_add(GRACE_NS)) == 0;
@@ -185,11 +184,12 @@ fn refused(calm: &Calm, f: &str, ops: &[&Op]) -> Option<String> {
     let nodes = grouped(demanded, |op| op.node.as_deref().or(all_nodes));
     let mostly = |ops: &[&Op]| 2 * ops.iter().filter(|op| !op.is_ok()).count() > ops.len();
     let serving: Vec<&str> = nodes.iter().filter(|(_, ops)| !mostly(ops)).map(|(node, _)| *node).collect();
-    let is_refusing = |(node, ops): &(&str, Vec<&Op>)| {
+    let is_refusing = |(_, ops): &(&str, Vec<&Op>)| {
+        let unexcused = || ops.iter().filter(|op| !op.is_ok() && !run.is_left_to_leader(op)).count();
         ops.len() >= MANY
             && mostly(ops)
             && mostly(&ops[ops.len() / 2..])
-            && (serving.is_empty() || !follows(history, node))
+            && (serving.is_empty() || 2 * unexcused() > ops.len())
     };
     let (names, asked): (Vec<&str>, Vec<Vec<&Op>>) = nodes.into_iter().filter(is_refusing).unzip();
     let failed: Vec<&Op> = asked.iter().flatten().copied().filter(|op| !op.is_ok()).collect();

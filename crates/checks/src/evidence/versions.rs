@@ -7,7 +7,7 @@ use super::common::{demanded, errors};
 use super::operations::{are_telling, changing, grouped, is_disturbed, unexplained};
 use super::{Because, Entry};
 use crate::Run;
-use crate::facts::followers::follows;
+use crate::facts::followers::{follows, names_another};
 use crate::findings::text::{counted, duration, list};
 use histories::history::machine::Seen;
 use histories::history::{Fault, Maintenance, Op};
@@ -64,10 +64,14 @@ fn served(run: &Run, version: &str, tenures: &[Tenure]) -> Result<Vec<u64>, Stri
     let meanwhile = history.ops.iter().filter(|op| tenures.iter().any(|(_, up)| is_in(op, up)));
     let is_own =
         |op: &&Op| tenures.iter().any(|(node, up)| op.node.as_deref() == Some(node) && is_in(op, up));
+    let mut asked = owed(run, meanwhile.clone().filter(is_own).collect());
     // A node without clients, or a follower, serves through the others.
-    let mut asked: Vec<&Op> = meanwhile.clone().filter(|op| op.is_load()).filter(is_own).collect();
+    let mut of_all = Vec::new();
     if asked.is_empty() || nodes.iter().all(|node| follows(history, node)) {
-        asked = meanwhile.clone().filter(|op| op.is_load()).collect();
+        of_all.extend(meanwhile.clone().filter(|op| op.is_load()));
+    }
+    if asked.is_empty() {
+        asked = std::mem::take(&mut of_all);
     }
     if asked.is_empty() {
         asked.extend(meanwhile.filter(|op| op.snapshot.is_some()));
@@ -89,14 +93,26 @@ fn served(run: &Run, version: &str, tenures: &[Tenure]) -> Result<Vec<u64>, Stri
             ),
         }));
     };
-    let kinds = grouped(asked.iter().copied(), |op| Some(&op.f));
-    let refused = kinds.into_iter().find_map(|(f, ops)| Some((f, all_refused(run, changing(run, &ops))?)));
+    let mut kinds =
+        [&asked, &of_all].into_iter().flat_map(|ops| grouped(ops.iter().copied(), |op| Some(&op.f)));
+    let refused = kinds.find_map(|(f, ops)| Some((f, all_refused(run, changing(run, &ops))?)));
     match refused.filter(|_| demanded(run).is_none()) {
         Some((f, ops)) => {
             Err(unseen(format!("it served none of {} operations `{f}`{}", ops.len(), errors(run, &ops))))
         }
         None => Ok(vec![op.index]),
     }
+}
+
+/// Those of some nodes' `ops` by which their service is judged. If they can leave the whole load to the leader, they must at least
+/// tell their roles, as other followers do.
+fn owed<'h>(run: &Run, mut ops: Vec<&'h Op>) -> Vec<&'h Op> {
+    let is_owed = |op: &&Op| op.is_load() && !run.is_left_to_leader(op);
+    let is_status = |op: &Op| &*op.f == "status" && op.returned_ns.is_some();
+    let is_mute = !ops.iter().any(|op| is_owed(op) || op.is_ok() || names_another(op))
+        && run.history.ops.iter().any(|op| is_status(op) && names_another(op));
+    ops.retain(|op| if is_mute { is_status(op) } else { is_owed(op) });
+    ops
 }
 
 /// Those of `ops` that had to succeed, if none did and that is no mishap.
@@ -117,12 +133,11 @@ fn newcomer(run: &Run, node: &str) -> Option<Entry> {
     };
     let fault = history.faults.iter().rfind(starts_anew)?;
     let since = &history.ops[history.ops.partition_point(|op| Some(op.invoked_ns) <= fault.ended_ns)..];
-    let asked: Vec<&Op> =
-        since.iter().filter(|op| op.is_load() && op.node.as_deref() == Some(node)).collect();
+    let asked = owed(run, since.iter().filter(|op| op.node.as_deref() == Some(node)).collect());
     let is_excused = demanded(run).is_some_and(|mode| !mode.forbids_violations());
     let seen = match asked.iter().find(|op| op.is_ok()) {
         Some(op) => Ok(vec![op.index]),
-        None if is_excused || !history.is_final_member(node) || follows(history, node) => return None,
+        None if is_excused || !history.is_final_member(node) => return None,
         None => {
             let ops = all_refused(run, asked)?;
             let (count, errors, label) = (ops.len(), errors(run, &ops), &fault.label);

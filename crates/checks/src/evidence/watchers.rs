@@ -4,7 +4,6 @@ use std::collections::BTreeMap;
 
 use super::common::errors;
 use super::{Because, Entry};
-use crate::facts::followers::follows;
 use crate::{Check, Need, Run};
 use histories::history::Op;
 use histories::history::hash::FastMap;
@@ -53,7 +52,7 @@ pub fn shut_out<'h>(run: &Run<'h>) -> Vec<&'h Op> {
     let is_excused = |op: &Op| {
         op.node
             .as_ref()
-            .is_some_and(|node| history.may_stay_away(node) || is_served(op) && follows(history, node))
+            .is_some_and(|node| history.may_stay_away(node) || is_served(op) && run.is_left_to_leader(op))
     };
     let missed = watchers.values().filter(|(op, until_ns)| changed_ns.get(&op.key) > Some(until_ns));
     missed.map(|(op, _)| *op).filter(|op| !is_excused(op)).collect()

@@ -64,6 +64,7 @@ pub mod phantom;
 pub mod quorums;
 pub mod reach;
 pub mod refusals;
+pub(crate) mod roles;
 pub mod routed;
 pub mod silence;
 pub mod stamp;

@@ -269,7 +269,8 @@ impl Session {
         let began = Instant::now();
         let answer = self.ask(first, &asked, targets.timeout).await?;
         drop(permit);
-        let (place, answer) = self.redirect(planned, first, &asked, began, answer).await;
+        let (place, mut answer) = self.redirect(planned, first, &asked, began, answer).await;
+        targets.name_leader(place, &mut answer);
         let asked = RecordedRequest { node: targets.recorded_node(place), ..asked };
         if paced {
             targets.recorder.complete(asked, answer.completion());

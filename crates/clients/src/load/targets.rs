@@ -160,6 +160,18 @@ impl Targets {
         at.iter().find(|(_, address)| address.name().is_none_or(is_meant)).map(|(place, _)| *place)
     }
 
+    /// If the node with index `place` has referred its client to another one, the history has to say so: that excuses its refusal.
+    pub(super) fn name_leader(&self, place: usize, answer: &mut Answer) {
+        let named = answer.hints.iter().find_map(|hint| self.place_of(hint));
+        if let Some(leader) = named.filter(|named| *named != place && !self.fails_over()) {
+            answer
+                .claim
+                .get_or_insert_default()
+                .leader
+                .get_or_insert_with(|| Arc::clone(&self.list[leader].id));
+        }
+    }
+
     /// Notes and tells whether the node with index `place` has named another one in its `answer` to a final operation.
     pub(super) fn note_referral(&self, place: usize, answer: &Answer) -> bool {
         let refers = answer.hints.iter().any(|hint| !hint.is_empty() && self.place_of(hint) != Some(place));

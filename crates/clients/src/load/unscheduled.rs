@@ -9,6 +9,7 @@ use tokio::sync::watch;
 use super::clock::LoadClock;
 use super::plan::{Plan, Planned};
 use super::session::Session;
+use super::spec::Route;
 use super::targets::Targets;
 use histories::history::{Outcome, Value};
 use loads::{Effect, Invoke};
@@ -107,7 +108,9 @@ pub async fn change_on(
             continue;
         }
         let mut drawn = std::iter::repeat_with(|| session.stream.next_planned()).take(MAX_DRAWS);
-        let Some(change) = drawn.find(|planned| planned.op.tests_changes(&planned.value)) else { return };
+        // What is sent to the leader shows nothing about this node.
+        let stays = |planned: &Planned| planned.route != Route::Leader || stalled.contains(&None);
+        let Some(change) = drawn.find(|it| it.op.tests_changes(&it.value) && stays(it)) else { return };
         let change = Planned { node, ..change };
         // What a session is promised by its node, no other node has promised it.
         session.begin_anew();

@@ -24,10 +24,12 @@ def cut_off(plan: Plan) -> list[str]:
 
 
 def classify(plan: Plan, unknown_outcomes: int) -> Store:
-    if any(plan.folder.glob("notes/*.fatal")):
+    if any(plan.folder.glob("notes/*.fatal")) or plan.has("usurper"):
         return Store.FLAWED
     if not plan.store["flaw"]:
         return Store.RIGHT
+    if plan.store.get("may_go_unused"):
+        return Store.ALLOWED
     notes = plan.folder / "notes"
     withheld = [int(lines[-1]) for path in notes.glob("*.struck") if (lines := path.read_text().split())]
     # These last for good, so a final read would have met them. Ids cannot be read.

@@ -321,6 +321,33 @@ SURROUNDINGS = [
 ]
 
 
+def tells_roles(plan: Plan) -> None:
+    plan.store["leaders"] = plan.nodes[:1]
+    plan.workload["client.probe"] = "100ms"
+    request = {"method": "POST", "path": "/", "body": '{"f": "status"}'}
+    plan.protocol["status"] = {**request, "role": "/role", "term": "/value/term", "leader": "/value/leader"}
+
+
+def routes_to_leader(plan: Plan) -> None:
+    changes = [f for f in plan.protocol if f not in ("kind", "status", "read", "list")]
+    plan.workload["load.route"] = dict.fromkeys(changes, "leader")
+    # No client may ever come to the other nodes.
+    if plan.store["flaw"] and plan.nodes[0] not in plan.store["flawed"]:
+        plan.store["may_go_unused"] = plan.has("read-only txn queue unique-ids")
+
+
+ROLES = [
+    Feature("roles", 0.6, tells_roles, needs="replicas", unless="grpc"),
+    Feature("leader-check", 0.7, sets({"checks.leader": "required"}), needs="roles", unless="set counter queue bank txn unique-ids custom"),
+    Feature("to-leader", 0.6, routes_to_leader, needs="roles"),
+    Feature("standbys", 0.5, lambda p: p.store.update(standbys=True), needs="to-leader"),
+    Feature("leaders-by-turns", 0.4, lambda p: p.store.update(leaders=p.nodes[:2]), needs="roles", unless="standbys"),
+    # Only their refusals tell that these nodes do not lead.
+    Feature("referrals", 0.4, lambda p: p.store.update(standbys=True), needs="replicas", unless="to-leader leaders-by-turns grpc protocol-file read-only"),
+    Feature("usurper", 0.2, lambda p: p.store.update(usurper="E"), needs="leader-check"),
+]
+
+
 def directed_faults(plan: Plan) -> None:
     faults, plan.workload["fault"] = plan.workload["fault"], []
     kinds = sorted({key for fault in faults for key in fault} - {"at", "for"})
@@ -383,9 +410,9 @@ def draw(seed: int, folder: Path, simulate: bool = False) -> Plan:
     for feature in OF_COMPOSE if plan.has("compose") else []:
         if plan.rng.random() < feature.chance:
             feature.switch_on(plan)
-    # With a stream of its own, this table can change while a seed draws the same from all others.
+    # With a stream of their own, these tables can change while a seed draws the same from all others.
     apart = Random(f"surroundings {seed}")
-    for feature in SURROUNDINGS:
+    for feature in SURROUNDINGS + ROLES:
         if apart.random() < feature.chance and feature.fits(plan):
             feature.switch_on(plan)
     for feature in SPELLINGS:

@@ -22,6 +22,7 @@ from surroundings import enter, find
 from wire import STATUS, Json, ask, receive, send
 
 REFUSAL = {"type": "fail", "error": "not now"}
+TERM_S = 0.7
 
 
 class Node:
@@ -105,11 +106,20 @@ class Node:
             self.changed.wait_for(lambda: len(self.log) > after, request["wait_s"])
             return {"type": "ok", "after": after, "value": self.log[after:]}
 
+    def status(self) -> Json:
+        """Any replica can be called the leader. All have one clock, so they agree on that of each term without a message."""
+        node, leaders = self.flaw.node, self.settings["leaders"]
+        turn = int(self.flaw.load_s() / TERM_S) if len(leaders) > 1 else 0
+        leader = node if node == self.settings.get("usurper") else leaders[turn % len(leaders)]
+        return {"type": "ok", "value": {"leader": leader, "term": turn + 1}, "role": "leader" if leader == node else "follower"}
+
     def answer(self, op: Json) -> Json:
         if not op:
             return {"type": "ok"}
         if op["f"] == "replicate":
             return self.tail(op)
+        if op["f"] == "status":
+            return REFUSAL if self.flaw.refuses(False) else self.status()
         reading = reads_only(op)
         changes = not reading and op["f"] not in ("open", "dequeue", "watch")
         if changes and "passed" not in op:
@@ -117,6 +127,8 @@ class Node:
         begin_s, end_s = self.settings.get("busy_s", (0, 0))
         if self.flaw.refuses(changes) or time.monotonic() < self.serves_from or begin_s < self.flaw.load_s() < end_s:
             return REFUSAL
+        if changes and self.role == "replica" and self.settings.get("standbys"):
+            return {**REFUSAL, "leader": self.settings["holder"]}
         time.sleep(self.settings.get("answer_s", 0))
         if self.role == "front" or (self.role == "replica" and not reading):
             return self.ask_holder({**op, "passed": True})

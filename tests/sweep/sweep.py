@@ -102,7 +102,8 @@ def summarize(runs: list[Run]) -> bool:
     """Prints the table, and tells whether the sweep has passed."""
     rows: dict[str, Counter[str]] = {}
     for run in sorted(runs, key=lambda run: (list(Store).index(run.store), run.plan.store["flaw"])):
-        name = f"flawed: {run.plan.store['flaw'] or 'logs-fatal'}" if run.store is Store.FLAWED else run.store.value
+        flaw = "usurper" if run.plan.has("usurper") else run.plan.store["flaw"] or "logs-fatal"
+        name = f"flawed: {flaw}" if run.store is Store.FLAWED else run.store.value
         rows.setdefault(name, Counter())[run.verdict] += 1
     print(f"{'store':24}" + "".join(f"{column:>9}" for column in COLUMNS))
     for name, counts in rows.items():

@@ -38,8 +38,8 @@ def classify(plan: Plan, unknown_outcomes: int) -> Store:
     if not withheld:
         return Store.UNSTRUCK
     # `convergence` promises only that replicas agree, which they do if all have forgotten the same.
-    cuts = [path.read_text() for path in notes.glob("*.cut")]
-    if plan.has("convergence") and plan.has("forgets") and len(cuts) == len(plan.nodes) and len(set(cuts)) == 1:
+    # Each forgets a prefix of one log, so those that lack equally many keys lack the same ones.
+    if plan.has("convergence") and plan.has("forgets") and len(withheld) == len(plan.nodes) and len(set(withheld)) == 1:
         return Store.ALLOWED
     # Each operation of unknown outcome explains at most one change that is missing.
     if plan.has("forgets stale") and max(withheld) <= unknown_outcomes:

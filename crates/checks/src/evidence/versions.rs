@@ -85,7 +85,7 @@ fn served(run: &Run, version: &str, tenures: &[Tenure]) -> Result<Vec<u64>, Stri
         );
         return Err(unseen(match asked.len() {
             0 if tenures.iter().all(|(_, up)| up.is_empty()) => "it never became ready".to_owned(),
-            0 => format!("no operation was sent in the {up} for which it was up"),
+            0 => format!("no operation began and ended in the {up} for which it was up"),
             count => format!(
                 "in the {up} for which it was up, it served none of {}{}",
                 counted(count, "operation"),

@@ -285,6 +285,52 @@ fn a_follower_may_refuse_changes_only_if_no_follower_takes_them() {
     assert_eq!(open_with("follower", "ok", "leader"), [], "C may have led before its status said so");
 }
 
+/// B refuses an operation `f` on k1, and says `claim` of itself.
+fn refused_with(build: Build, f: &str, claim: &Json, ms: u64) -> Build {
+    let head = format!(r#""process":{ms},"f":"{f}","key":"k1","node":"B""#);
+    build
+        .raw(ms, &format!(r#"{head},"type":"invoke""#))
+        .raw(ms + 1, &format!(r#"{head},"type":"fail","claim":{claim}"#))
+}
+
+#[test]
+fn a_role_in_a_refusal_does_not_excuse_what_other_followers_serve() {
+    let (role, referral) = (json!({"role": "follower"}), json!({"role": "follower", "leader": "A"}));
+    for (claim, others_serve, is_excused) in
+        [(&role, true, false), (&role, false, true), (&referral, true, true)]
+    {
+        let expected = |because| Vec::from_iter((!is_excused).then_some(because));
+        let build = rolled_back().event(220, "ready", Some("B"), "{}").statuses(A_LEADS, [50, 190]);
+        let build = asked(asked(build, "C", "k1", others_serve, 100), "A", "k1", true, 400);
+        let upgraded = refused_with(build, "read", claim, 300);
+        assert_eq!(open(&ended(upgraded, json!({}))), expected(Because::Version), "{claim}");
+        let build =
+            read_at(loaded().statuses(A_LEADS, [50, 190]), "k1", if others_serve { "AC" } else { "A" });
+        let healed = refused_with(build, "read", claim, 1200);
+        assert_eq!(open(&ended(healed, json!({}))), expected(Because::Heal), "{claim}");
+    }
+}
+
+#[test]
+fn a_deposed_leader_may_drop_its_watcher_if_the_new_one_has_one() {
+    let count = |outcome_at_a: &str| {
+        let subscribe = |build: Build, node: &str, kinds: &[&str], ms: u64| {
+            let watcher = u64::from(node == "A");
+            let head = format!(
+                r#""process":{ms},"f":"subscribe","key":"k1","node":"{node}","value":{{"watcher":{watcher}}}"#
+            );
+            kinds.iter().fold(build, |build, kind| build.raw(ms, &format!(r#"{head},"type":"{kind}""#)))
+        };
+        let build = subscribe(loaded().statuses(A_LEADS, [50, 190]), "B", &["invoke", "ok"], 2);
+        let build = subscribe(build, "A", &["invoke", outcome_at_a], 3);
+        // The next attempt at B is never answered.
+        let mut history = subscribe(build, "B", &["invoke"], 60).parse();
+        history.unsubscribed.insert(history.ops[0].process, 5_000_000);
+        evidence::shut_out(&Run::new(&history)).len()
+    };
+    assert_eq!([count("ok"), count("fail")], [0, 2]);
+}
+
 #[test]
 fn a_version_must_differ_and_serve_although_it_is_rolled_back() {
     let up = |is_served| asked(rolled_back().event(220, "ready", Some("B"), "{}"), "B", "k1", is_served, 300);

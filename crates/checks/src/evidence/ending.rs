@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use super::common::{demanded, errors, keys};
 use super::{Because, Entry};
-use crate::facts::followers::names_another;
+use crate::facts::followers::{defers_to_leader, names_another};
 use crate::findings::text::{at, counted};
 use crate::{CheckMode, Run};
 use histories::history::ending::Ending;
@@ -203,12 +203,12 @@ impl<'r, 'h> Finals<'r, 'h> {
         let is_closed = history.refused.contains_key(&last.index) && !history.declined.contains(&last.index);
         if is_closed
             || self.ending.referring.iter().any(|own| own == node)
-            || names_another(last)
+            || defers_to_leader(last)
             || self.are_of_load && self.run.is_left_to_leader(last)
         {
             return Some(last);
         }
-        // If other followers serve, this one has to as well.
+        // If other followers serve in the end, this one has to as well. What they served earlier does not count here.
         let following = |node: &str| {
             let is_status = |op: &&Op| &*op.f == "status" && op.node.as_deref() == Some(node);
             let status = history.ops.iter().filter(is_status).rfind(|op| op.returned_ns.is_some());
@@ -216,6 +216,7 @@ impl<'r, 'h> Finals<'r, 'h> {
         };
         let served = self.ops.iter().filter(|op| op.is_ok() && op.f == last.f);
         let serving = histories::sorted(served.filter_map(|op| op.node.as_deref()));
-        following(node).filter(|_| serving.into_iter().all(|other| following(other).is_none()))
+        let told = names_another(last).then_some(last).or_else(|| following(node));
+        told.filter(|_| serving.into_iter().all(|other| following(other).is_none()))
     }
 }

@@ -66,12 +66,12 @@ fn served(run: &Run, version: &str, tenures: &[Tenure]) -> Result<Vec<u64>, Stri
         |op: &&Op| tenures.iter().any(|(node, up)| op.node.as_deref() == Some(node) && is_in(op, up));
     let mut asked = owed(run, meanwhile.clone().filter(is_own).collect());
     // A node without clients, or a follower, serves through the others.
+    let of_load = meanwhile.clone().filter(|op| op.is_load());
     let mut of_all = Vec::new();
-    if asked.is_empty() || nodes.iter().all(|node| follows(history, node)) {
-        of_all.extend(meanwhile.clone().filter(|op| op.is_load()));
-    }
     if asked.is_empty() {
-        asked = std::mem::take(&mut of_all);
+        asked.extend(of_load);
+    } else if nodes.iter().all(|node| follows(history, node)) {
+        of_all.extend(of_load);
     }
     if asked.is_empty() {
         asked.extend(meanwhile.filter(|op| op.snapshot.is_some()));

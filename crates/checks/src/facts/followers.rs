@@ -1,6 +1,7 @@
 //! Nodes that may refuse operations because another one leads.
 
 use histories::history::{History, Op};
+use loads::register::SESSION_READ;
 
 /// Whether a node ever said that it does not lead or that another node does.
 pub fn follows(history: &History, node: &str) -> bool {
@@ -9,7 +10,15 @@ pub fn follows(history: &History, node: &str) -> bool {
 
 /// Whether the answer to `op` says so.
 pub fn names_another(op: &Op) -> bool {
-    op.claim.as_ref().is_some_and(|claim| {
-        claim.leader.is_some() && claim.leader != op.node || claim.role.is_some() && !claim.leads()
-    })
+    refers(op) || op.claim.as_ref().is_some_and(|claim| claim.role.is_some() && !claim.leads())
+}
+
+/// Whether the answer to `op` is a reason to refuse it, whatever other followers serve. A role alone is none, as some nodes put
+/// theirs into every answer. The exception is the read of a session, which a follower has to refuse while it lags.
+pub fn defers_to_leader(op: &Op) -> bool {
+    refers(op) || *op.f == *SESSION_READ.name && names_another(op)
+}
+
+fn refers(op: &Op) -> bool {
+    op.claim.as_ref().is_some_and(|claim| claim.leader.is_some() && claim.leader != op.node)
 }

@@ -1,6 +1,6 @@
 //! Which failures a node's role explains. Nearly every node follows at some time, so that alone is no excuse.
 
-use super::followers::names_another;
+use super::followers::{defers_to_leader, names_another};
 use histories::history::hash::{FastMap, FastSet};
 use histories::history::{History, Op};
 use loads::Load;
@@ -46,7 +46,7 @@ impl<'h> Roles<'h> {
         Self { served, ..roles }
     }
 
-    /// Whether the answer to `op` says that its node does not lead, or nobody in that node's role was seen to serve the like.
+    /// Whether the answer to `op` defers to the leader, or nobody in that node's role was seen to serve the like.
     /// `is_routed`: the workload sends such operations to the leader.
     pub fn explain(&self, op: &Op, is_routed: bool) -> bool {
         let Some(may_stay_away) = op.node.as_deref().and_then(|node| self.followers.get(node)) else {
@@ -56,7 +56,9 @@ impl<'h> Roles<'h> {
         // A witness need not serve what a secondary does.
         let role = earlier.iter().rev().chain(later).map(|stint| stint.role).find(|role| *role != LEADER);
         let is_served = self.served.contains(&(role.unwrap_or(FOLLOWER), self.kind(op)));
-        *may_stay_away || names_another(op) || self.certain(op) != Some(LEADER) && (is_routed || !is_served)
+        *may_stay_away
+            || defers_to_leader(op)
+            || self.certain(op) != Some(LEADER) && (is_routed || !is_served)
     }
 
     /// The name of `op`, and whether it changes anything: a standby serves the transactions that only read.

@@ -331,9 +331,6 @@ def tells_roles(plan: Plan) -> None:
 def routes_to_leader(plan: Plan) -> None:
     changes = [f for f in plan.protocol if f not in ("kind", "status", "read", "list")]
     plan.workload["load.route"] = dict.fromkeys(changes, "leader")
-    # No client may ever come to the other nodes.
-    if plan.store["flaw"] and plan.nodes[0] not in plan.store["flawed"]:
-        plan.store["may_go_unused"] = plan.has("read-only txn queue unique-ids")
 
 
 ROLES = [

@@ -333,6 +333,17 @@ def routes_to_leader(plan: Plan) -> None:
     plan.workload["load.route"] = dict.fromkeys(changes, "leader")
 
 
+def tells_role_in_answers(plan: Plan) -> None:
+    plan.store["role_in_answers"] = True
+    for table in (table for table in plan.protocol.values() if isinstance(table, dict)):
+        table["role"] = "/role"
+
+
+def hides_terms(plan: Plan) -> None:
+    plan.store["hides_terms"] = True
+    del plan.protocol["status"]["term"]
+
+
 ROLES = [
     Feature("roles", 0.6, tells_roles, needs="replicas", unless="grpc"),
     Feature("leader-check", 0.7, sets({"checks.leader": "required"}), needs="roles", unless="set counter queue bank txn unique-ids custom"),
@@ -342,6 +353,8 @@ ROLES = [
     # Only their refusals tell that these nodes do not lead.
     Feature("referrals", 0.4, lambda p: p.store.update(standbys=True), needs="replicas", unless="to-leader leaders-by-turns grpc protocol-file read-only"),
     Feature("usurper", 0.2, lambda p: p.store.update(usurper="E"), needs="leader-check"),
+    Feature("role-in-answers", 0.6, tells_role_in_answers, needs="roles"),
+    Feature("no-terms", 0.5, hides_terms, needs="roles", unless="leader-check"),
 ]
 
 

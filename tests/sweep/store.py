@@ -111,7 +111,8 @@ class Node:
         node, leaders = self.flaw.node, self.settings["leaders"]
         turn = int(self.flaw.load_s() / TERM_S) if len(leaders) > 1 else 0
         leader = node if node == self.settings.get("usurper") else leaders[turn % len(leaders)]
-        return {"type": "ok", "value": {"leader": leader, "term": turn + 1}, "role": "leader" if leader == node else "follower"}
+        term = {} if self.settings.get("hides_terms") else {"term": turn + 1}
+        return {"type": "ok", "value": {"leader": leader, **term}, "role": "leader" if leader == node else "follower"}
 
     def answer(self, op: Json) -> Json:
         if not op:
@@ -152,6 +153,8 @@ class Node:
                     return over_grpc.serve(peer, stream, self.answer)
                 while True:
                     answer = self.answer(receive(stream))
+                    if self.settings.get("role_in_answers"):
+                        answer = {**answer, "role": self.status()["role"]}
                     send(peer, f"HTTP/1.1 {STATUS[answer['type']]}", answer)
             except (ConnectionError, json.JSONDecodeError):
                 pass

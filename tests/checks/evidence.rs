@@ -285,9 +285,37 @@ fn a_follower_may_refuse_changes_only_if_no_follower_takes_them() {
     assert_eq!(open_with("follower", "ok", "leader"), [], "C may have led before its status said so");
 }
 
-/// B refuses an operation `f` on k1, and says `claim` of itself.
-fn refused_with(build: Build, f: &str, claim: &Json, ms: u64) -> Build {
-    let head = format!(r#""process":{ms},"f":"{f}","key":"k1","node":"B""#);
+#[test]
+fn a_newcomer_without_clients_must_tell_its_role() {
+    let open_with = |outcome: &str| {
+        let mut build = loaded().statuses([A_LEADS[0], ("", 0), A_LEADS[2]], [50, 600]);
+        build.events.extend(events::fault("upgrade", [100, 110], r#"["B"]"#, "upgrade B", ""));
+        let status = |kind: &str| format!(r#""process":901,"f":"status","node":"B","type":"{kind}""#);
+        let polls = (200..900).step_by(50);
+        let build = polls.fold(build, |it, ms| it.raw(ms, &status("invoke")).raw(ms + 5, &status(outcome)));
+        open(&ended(asked(build, "A", "k1", true, 1100), json!({"to_leader": ["read", "write"]})))
+    };
+    assert_eq!(open_with("ok"), []);
+    assert_eq!(open_with("fail"), [Because::Operation]);
+}
+
+#[test]
+fn a_leader_is_not_excused_by_having_followed() {
+    let open_with = |roles| {
+        let seen = json!({"of_fault": 200, "node": "B", "what": "version", "version": "v2", "at_ms": 200});
+        let build = history("disk").write(0, "A", ("k1", 7), "", [10, 20]).statuses(A_LEADS, [50, 190]);
+        let build = build.event(200, "machine", None, &seen.to_string()).restart("B", 200, 210);
+        let build = build.event(220, "ready", Some("B"), "{}").statuses(roles, [300, 3500]);
+        let build = build.write_as("fail", 5, "B", ("k2", 8), "", [3000, 3010]);
+        open(&asked(build, "A", "k1", true, 3100))
+    };
+    assert_eq!(open_with(A_LEADS), []);
+    assert_eq!(open_with([("follower", 2), ("leader", 2), ("follower", 2)]), [Because::Version]);
+}
+
+/// B refuses a read of k1, and says `claim` of itself.
+fn refused_with(build: Build, claim: &Json, ms: u64) -> Build {
+    let head = format!(r#""process":{ms},"f":"read","key":"k1","node":"B""#);
     build
         .raw(ms, &format!(r#"{head},"type":"invoke""#))
         .raw(ms + 1, &format!(r#"{head},"type":"fail","claim":{claim}"#))
@@ -302,11 +330,11 @@ fn a_role_in_a_refusal_does_not_excuse_what_other_followers_serve() {
         let expected = |because| Vec::from_iter((!is_excused).then_some(because));
         let build = rolled_back().event(220, "ready", Some("B"), "{}").statuses(A_LEADS, [50, 190]);
         let build = asked(asked(build, "C", "k1", others_serve, 100), "A", "k1", true, 400);
-        let upgraded = refused_with(build, "read", claim, 300);
+        let upgraded = refused_with(build, claim, 300);
         assert_eq!(open(&ended(upgraded, json!({}))), expected(Because::Version), "{claim}");
         let build =
             read_at(loaded().statuses(A_LEADS, [50, 190]), "k1", if others_serve { "AC" } else { "A" });
-        let healed = refused_with(build, "read", claim, 1200);
+        let healed = refused_with(build, claim, 1200);
         assert_eq!(open(&ended(healed, json!({}))), expected(Because::Heal), "{claim}");
     }
 }

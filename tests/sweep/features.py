@@ -124,7 +124,9 @@ def damage(plan: Plan, node: str) -> None:
 
 
 def wipe_monitor(plan: Plan) -> None:
-    group = {"name": "monitors", "nodes": ["monitor"], "command": plan.workload["cluster.command"], "clients": False}
+    # In the command of a group, `all` is that group itself.
+    command = plan.workload["cluster.command"] = plan.workload["cluster.command"].replace("all[0]", "groups.cluster[0]")
+    group = {"name": "monitors", "nodes": ["monitor"], "command": command, "clients": False}
     plan.workload.setdefault("group", []).append(group)
     plan.fault("wipe", "monitor")
 

@@ -40,7 +40,7 @@ class Store:
 
     def receive(self, key: str, entry: dict[str, Any]) -> None:
         """Handles a write that a peer has sent."""
-        # TODO 2: advance the clock to at least entry["ts"]. Keep the entry with the greater (ts, origin).
+        # TODO 2: set the clock to max(clock, entry["ts"]) + 1. Keep the entry with the greater (ts, origin).
 
 
 def post(url: str, body: Any) -> Any:

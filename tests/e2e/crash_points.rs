@@ -235,14 +235,22 @@ fn a_node_that_fails_only_on_a_copy_of_its_files_is_not_blamed() {
     assert!(summary["doubt"][0].as_str().unwrap().contains("but not after a real kill"), "{summary:#}");
 }
 
-#[test]
-fn a_node_that_may_lose_its_tail_must_keep_a_prefix() {
-    let flags = ["--set=cluster.may-lose-tail=true", "--set=cluster.sync-setup=true"];
+cases!(a_node_that_may_lose_its_tail_must_keep_a_prefix {
+    of_a_set => keeps_a_prefix("set", "lost", &[]),
+    if_the_load_begins_with_a_read => keeps_a_prefix(
+        "linearizability",
+        "not-linearizable",
+        &["--unset=checks.set", "--set=checks.linearizability=required", "--set=load.mix={add=3,read=1}", "--seed=4"],
+    ),
+});
+
+fn keeps_a_prefix(check: &str, kind_of_loss: &str, more: &[&str]) {
+    let flags = [&["--set=cluster.may-lose-tail=true", "--set=cluster.sync-setup=true"], more].concat();
     // Its file is always whole, but its last names may be lost.
     let lazy = r#"echo "$(cat $key 2>&-)$value," > new && sync new && mv new $key"#;
     let summary = crash(&lab(":", lazy), &[&flags[..], &["--partition=1/4"]].concat()).expect_code(0).json();
-    assert_ne!(summary["checks"]["set"], 0);
-    assert_eq!(first_finding(&lab(":", lazy), &flags[1..])["kind"], "lost");
+    assert_ne!(summary["checks"][check], 0);
+    assert_eq!(first_finding(&lab(":", lazy), &flags[1..])["kind"], kind_of_loss);
     // Each element has a file of its own, and any of them may be empty.
     let scattered = lab("cat [0-9]* > k1 2>&-", r#"echo "$value," > $value && echo "$value," >> $key"#);
     let story = first_finding(&scattered, &flags)["story"].to_string();

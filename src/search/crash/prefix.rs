@@ -27,13 +27,13 @@ impl Tester<'_> {
             return Ok(whole);
         }
         let (began, mut likeliest, crash_ns) = (Instant::now(), None, whole.state.time());
-        let latest_ns = latest_shown(&whole.history, self.common.subject.workload.load.kind, crash_ns);
-        let ends = whole
-            .history
-            .ops
-            .iter()
-            .map(Op::end_ns)
-            .filter(|end_ns| (whole.state.life.main_ns..=crash_ns).contains(end_ns));
+        let (ops, load) = (&whole.history.ops, self.common.subject.workload.load.kind);
+        let latest_ns = latest_shown(&whole.history, load, crash_ns);
+        // The first change stays, as its unknown outcome already allows the empty prefix. Of reads alone a check may be unable to say
+        // anything, and then every state would fit.
+        let changed_ns = ops.iter().find(|op| life::changes(load, op)).map_or(u64::MAX, |op| op.invoked_ns);
+        let times = whole.state.life.main_ns..=crash_ns;
+        let ends = ops.iter().map(Op::end_ns).filter(|end_ns| *end_ns > changed_ns && times.contains(end_ns));
         let mut cuts: Vec<u64> = ends.map(|end_ns| end_ns.saturating_sub(1)).collect();
         cuts.sort_unstable_by_key(|cut_ns| {
             (Some(*cut_ns) < latest_ns, cut_ns.abs_diff(latest_ns.unwrap_or(0)))

@@ -1,7 +1,6 @@
 //! Nodes that may refuse operations because another one leads.
 
-use histories::history::{History, Op};
-use loads::register::SESSION_READ;
+use histories::history::{History, Level, Op};
 
 /// Whether a node ever said that it does not lead or that another node does.
 pub fn follows(history: &History, node: &str) -> bool {
@@ -16,7 +15,7 @@ pub fn names_another(op: &Op) -> bool {
 /// Whether the answer to `op` is a reason to refuse it, whatever other followers serve. A role alone is none, as some nodes put
 /// theirs into every answer. The exception is the read of a session, which a follower has to refuse while it lags.
 pub fn defers_to_leader(op: &Op) -> bool {
-    refers(op) || *op.f == *SESSION_READ.name && names_another(op)
+    refers(op) || op.level() == Some(Level::Session) && names_another(op)
 }
 
 fn refers(op: &Op) -> bool {

@@ -235,6 +235,16 @@ fn a_node_that_fails_only_on_a_copy_of_its_files_is_not_blamed() {
     assert!(summary["doubt"][0].as_str().unwrap().contains("but not after a real kill"), "{summary:#}");
 }
 
+/// Its file is always whole, but its last names may be lost.
+fn lazy() -> Lab {
+    lab(":", r#"echo "$(cat $key 2>&-)$value," > new && sync new && mv new $key"#)
+}
+
+/// Each element has a file of its own, and any of them may be empty.
+fn scattered() -> Lab {
+    lab("cat [0-9]* > k1 2>&-", r#"echo "$value," > $value && echo "$value," >> $key"#)
+}
+
 cases!(a_node_that_may_lose_its_tail_must_keep_a_prefix {
     of_a_set => keeps_a_prefix("set", "lost", &[]),
     if_the_load_begins_with_a_read => keeps_a_prefix(
@@ -246,15 +256,39 @@ cases!(a_node_that_may_lose_its_tail_must_keep_a_prefix {
 
 fn keeps_a_prefix(check: &str, kind_of_loss: &str, more: &[&str]) {
     let flags = [&["--set=cluster.may-lose-tail=true", "--set=cluster.sync-setup=true"], more].concat();
-    // Its file is always whole, but its last names may be lost.
-    let lazy = r#"echo "$(cat $key 2>&-)$value," > new && sync new && mv new $key"#;
-    let summary = crash(&lab(":", lazy), &[&flags[..], &["--partition=1/4"]].concat()).expect_code(0).json();
+    let summary = crash(&lazy(), &[&flags[..], &["--partition=1/4"]].concat()).expect_code(0).json();
     assert_ne!(summary["checks"][check], 0);
-    assert_eq!(first_finding(&lab(":", lazy), &flags[1..])["kind"], kind_of_loss);
-    // Each element has a file of its own, and any of them may be empty.
-    let scattered = lab("cat [0-9]* > k1 2>&-", r#"echo "$value," > $value && echo "$value," >> $key"#);
-    let story = first_finding(&scattered, &flags)["story"].to_string();
+    assert_eq!(first_finding(&lazy(), &flags[1..])["kind"], kind_of_loss);
+    let story = first_finding(&scattered(), &flags)["story"].to_string();
     assert!(story.contains("No prefix of the writes"), "{story}");
+}
+
+/// A checker of the last read, which judges nothing until an addition is acknowledged.
+const ABSTAINS: &str = r#"
+all=$(cat) wrong=
+added() { echo "$all" | grep '"add"' | grep "$1" | sed 's/.*"input":\([0-9]*\).*/\1/'; }
+last=$(echo "$all" | grep '"read"' | tail -n 1)
+[ "$last" ] && [ "$(added '"ok"')" ] || { echo '{"judged":0,"violations":[]}'; exit; }
+shown=$(echo "$last" | sed 's/.*"output":\[\([0-9,]*\).*/\1/' | tr , ' ')
+for value in $(added '"ok"'); do echo "$shown" | grep -qw $value || wrong=1; done
+for value in $shown; do added . | grep -qx $value || wrong=1; done
+index=$(echo "$last" | sed 's/.*"index":\([0-9]*\).*/\1/')
+[ $wrong ] && wrong='{"kind":"wrong","ops":['$index'],"story":"The last read is wrong."}'
+echo '{"judged":1,"violations":['"$wrong"']}'
+"#;
+
+#[test]
+fn a_prefix_that_a_checker_does_not_judge_explains_no_gap() {
+    let search = |lab: Lab, code, part| {
+        fs::write(lab.dir.path().join("mine.sh"), ABSTAINS).unwrap();
+        let own =
+            ["--unset=checks.set", "--set=checks.mine=required", "--set=checkers.mine.command=sh mine.sh"];
+        let tail = ["--set=cluster.may-lose-tail=true", "--set=cluster.sync-setup=true", part];
+        crash(&lab, &[own, tail].concat()).expect_code(code).json()
+    };
+    assert_ne!(search(lazy(), 0, "--partition=1/4")["checks"]["mine"], 0);
+    let doubt = search(scattered(), 3, "--partition=1/1")["doubt"].to_string();
+    assert!(doubt.contains("the checker `mine` gave no verdict"), "{doubt}");
 }
 
 fn commands(run: &str, check: &str, more: &[&str]) -> (Lab, Ended) {

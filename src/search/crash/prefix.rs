@@ -14,6 +14,7 @@ use super::life::{self, State};
 use super::state::{Judged, Verdict};
 use super::tester::{Stop, Tester};
 use crate::run::rig::Lived;
+use checks::CheckMode;
 use histories::history::{History, Op, Value};
 use loads::{Effect, Load, Step};
 
@@ -40,6 +41,13 @@ impl Tester<'_> {
         });
         for cut_ns in cuts {
             let mut judged = self.judge(State { cut_ns: Some(cut_ns), ..whole.state.clone() }, lived)?;
+            if Some(cut_ns) < latest_ns
+                && let Some(name) = self.abstaining(&whole.recovered.verdict, &judged.recovered.verdict)
+            {
+                judged.recovered.verdict = Verdict::Undecided(format!(
+                    "no prefix with all writes that the node shows fits, and the checker `{name}` gave no verdict on a shorter one"
+                ));
+            }
             if !matches!(judged.recovered.verdict, Verdict::Failed(_)) {
                 return Ok(judged);
             }
@@ -61,6 +69,16 @@ impl Tester<'_> {
             );
         }
         Ok(judged)
+    }
+
+    /// The user's required checker that has refuted the `whole` history, but has not decided its `prefix`. Unlike the built-in
+    /// checks, it need not object to values that nobody wrote.
+    fn abstaining<'v>(&self, whole: &'v Verdict, prefix: &Verdict) -> Option<&'v str> {
+        let (Verdict::Failed(symptom), Verdict::Passed(decided)) = (whole, prefix) else { return None };
+        let (workload, name) = (&self.common.subject.workload, &symptom.kind.check);
+        let is_owed = workload.checkers.iter().any(|own| own.name == *name)
+            && workload.checks.contains(&(name.clone(), CheckMode::Required));
+        (is_owed && !decided.contains(name)).then_some(name.as_str())
     }
 }
 

@@ -23,13 +23,16 @@ fn loaded() -> Build {
 
 /// Adds a read, which is answered rightly or refused.
 fn asked(build: Build, node: &str, key: &str, is_served: bool, ms: u64) -> Build {
-    let head = format!(r#""process":{ms},"f":"read","key":"{key}","node":"{node}""#);
     match is_served {
         true => build.read(ms, node, (key, (key == "k1").then_some(7)), "", [ms, ms + 1]),
-        false => build
-            .raw(ms, &format!(r#"{head},"type":"invoke""#))
-            .raw(ms + 1, &format!(r#"{head},"type":"fail""#)),
+        false => answered(build, node, ("read", key), r#""type":"fail""#, ms),
     }
+}
+
+/// Adds an operation without an input, whose completion has the members `answer`.
+fn answered(build: Build, node: &str, (f, key): (&str, &str), answer: &str, ms: u64) -> Build {
+    let head = format!(r#""process":{ms},"f":"{f}","key":"{key}","node":"{node}""#);
+    build.raw(ms, &format!(r#"{head},"type":"invoke""#)).raw(ms + 1, &format!("{head},{answer}"))
 }
 
 /// Each node is asked for `key` in the end, and those in `serving` answer.
@@ -315,10 +318,25 @@ fn a_leader_is_not_excused_by_having_followed() {
 
 /// B refuses a read of k1, and says `claim` of itself.
 fn refused_with(build: Build, claim: &Json, ms: u64) -> Build {
-    let head = format!(r#""process":{ms},"f":"read","key":"k1","node":"B""#);
-    build
-        .raw(ms, &format!(r#"{head},"type":"invoke""#))
-        .raw(ms + 1, &format!(r#"{head},"type":"fail","claim":{claim}"#))
+    answered(build, "B", ("read", "k1"), &format!(r#""type":"fail","claim":{claim}"#), ms)
+}
+
+#[test]
+fn the_roles_in_final_answers_show_what_followers_serve() {
+    for (f, at_c, is_excused) in [("read", "ok", false), ("read", "fail", true), ("session-read", "ok", true)]
+    {
+        let finals =
+            [("A", "ok", "leader", 1100), ("B", "fail", "follower", 1110), ("C", at_c, "follower", 1120)];
+        let build = finals.into_iter().fold(
+            asked(loaded(), "A", "k1", true, 400),
+            |build, (node, outcome, role, ms)| {
+                let answer = format!(r#""type":"{outcome}","value":7,"claim":{{"role":"{role}"}}"#);
+                answered(build, node, (f, "k1"), &answer, ms)
+            },
+        );
+        let expected = Vec::from_iter((!is_excused).then_some(Because::Heal));
+        assert_eq!(open(&ended(build, json!({}))), expected, "{f}, {at_c} at C");
+    }
 }
 
 #[test]

@@ -215,8 +215,10 @@ impl<'r, 'h> Finals<'r, 'h> {
             status.filter(|status| names_another(status))
         };
         let served = self.ops.iter().filter(|op| op.is_ok() && op.f == last.f);
-        let serving = histories::sorted(served.filter_map(|op| op.node.as_deref()));
-        let told = names_another(last).then_some(last).or_else(|| following(node));
-        told.filter(|_| serving.into_iter().all(|other| following(other).is_none()))
+        let serving: BTreeMap<_, _> = served.filter_map(|op| Some((op.node.as_deref()?, *op))).collect();
+        // The refusals of a node that has since been elected do not make it a follower, so only this answer and `status` count.
+        let told =
+            |node: &str, answer: &'h Op| names_another(answer).then_some(answer).or_else(|| following(node));
+        told(node, last).filter(|_| serving.into_iter().all(|(other, answer)| told(other, answer).is_none()))
     }
 }

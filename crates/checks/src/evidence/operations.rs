@@ -73,13 +73,13 @@ pub(super) fn changing<'h>(run: &Run, ops: &[&'h Op]) -> Vec<&'h Op> {
 }
 
 /// Of operations that have `failed` in a row, those that a working node would not have. It may abort some transactions, and refuse
-/// the user's own operations, but it answers. Only a lock may keep a client waiting.
+/// the user's own operations, but it answers, and tells its role. Only a lock may keep a client waiting.
 pub(super) fn unexplained<'h>(run: &Run, mut failed: Vec<&'h Op>) -> Vec<&'h Op> {
     let are_too_many = failed.len() >= 3 * MANY && run.load.custom.is_none();
     failed.retain(|op| {
         let spec = run.load.spec(&op.f);
         let is_odd = op.outcome == Outcome::Info || are_too_many && spec.tests_changes(op.input());
-        !spec.may_fail || is_odd && spec.mutates() && run.load.last_call.is_none()
+        !spec.may_fail || &*op.f == "status" || is_odd && spec.mutates() && run.load.last_call.is_none()
     });
     failed
 }

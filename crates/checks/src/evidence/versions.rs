@@ -119,8 +119,7 @@ fn owed<'h>(run: &Run, mut ops: Vec<&'h Op>) -> Vec<&'h Op> {
 fn all_refused<'h>(run: &Run, mut ops: Vec<&'h Op>) -> Option<Vec<&'h Op>> {
     let is_served = ops.iter().any(|op| op.is_ok());
     ops.retain(|op| !is_disturbed(run.history, op, 0));
-    // Elsewhere a `status` may fail, but it is here only if the node has given no other sign.
-    let ops = if ops.iter().all(|op| op.is_load()) { unexplained(run, ops) } else { ops };
+    let ops = unexplained(run, ops);
     (!is_served && are_telling(&ops)).then_some(ops)
 }
 

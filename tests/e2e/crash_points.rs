@@ -59,6 +59,16 @@ fn crash(lab: &Lab, more: &[&str]) -> Ended {
     command(lab, &[&["crash", &file, "--json", "--for=10m", "--out=found", "--jobs=2"], more].concat())
 }
 
+/// Interrupts the search as soon as the lines of its journal show `what`.
+fn crash_until(lab: &Lab, what: &str, show: impl Fn(&[Json]) -> bool) -> Ended {
+    let mut command = lab.command();
+    command.arg("crash").arg(lab.file()).args(["--json", "--for=10m", "--out=found", "--jobs=2"]);
+    let mut running = lab.start_command(command);
+    running.until(what, || show(&journal(lab)));
+    running.signal(Signal::SIGINT);
+    running.wait()
+}
+
 fn first_finding(lab: &Lab, more: &[&str]) -> Json {
     crash(lab, &[more, &["--fail-fast"]].concat()).expect_code(1).json()["findings"][0].clone()
 }
@@ -212,14 +222,10 @@ fn two_errors_are_two_findings_and_each_folder_has_the_program() {
     let before = "[ -e head ] || { echo whole > head; sync head; }; [ -s head ] || { echo 'error: no header' >&2; exit 1; }
         grep -q whole head || { echo 'error: bad header' >&2; exit 1; }";
     let lab = lab(before, REPLACES);
-    let mut command = lab.command();
-    command.arg("crash").arg(lab.file()).args(["--json", "--for=10m", "--out=found", "--jobs=2"]);
-    let mut running = lab.start_command(command);
-    running.until("both are found", || {
-        journal(&lab).iter().filter(|line| line["found"].is_object()).count() >= 2
+    let ended = crash_until(&lab, "both are found", |lines| {
+        lines.iter().filter(|line| line["found"].is_object()).count() >= 2
     });
-    running.signal(Signal::SIGINT);
-    let findings = running.wait().expect_code(1).json()["findings"].as_array().unwrap().clone();
+    let findings = ended.expect_code(1).json()["findings"].as_array().unwrap().clone();
     fs::remove_file(lab.dir.path().join("client.sh")).unwrap();
     let said = histories::sorted(findings.iter().map(|finding| repeated(&lab, finding)));
     assert_eq!(said, ["error: bad header\n", "error: no header\n"]);
@@ -277,19 +283,34 @@ index=$(echo "$last" | sed 's/.*"index":\([0-9]*\).*/\1/')
 echo '{"judged":1,"violations":['"$wrong"']}'
 "#;
 
-#[test]
-fn a_prefix_that_a_checker_does_not_judge_explains_no_gap() {
-    let search = |lab: Lab, code, part| {
-        fs::write(lab.dir.path().join("mine.sh"), ABSTAINS).unwrap();
-        let own =
-            ["--unset=checks.set", "--set=checks.mine=required", "--set=checkers.mine.command=sh mine.sh"];
-        let tail = ["--set=cluster.may-lose-tail=true", "--set=cluster.sync-setup=true", part];
-        crash(&lab, &[own, tail].concat()).expect_code(code).json()
-    };
-    assert_ne!(search(lazy(), 0, "--partition=1/4")["checks"]["mine"], 0);
-    let doubt = search(scattered(), 3, "--partition=1/1")["doubt"].to_string();
-    assert!(doubt.contains("the checker `mine` gave no verdict"), "{doubt}");
+/// Lets that checker alone judge a node that may lose its tail.
+fn abstaining(lab: Lab, mode: &str) -> Lab {
+    fs::write(lab.dir.path().join("mine.sh"), ABSTAINS).unwrap();
+    let checks = format!("recovery = 'required'\nmine = '{mode}'\n[checkers.mine]\ncommand = 'sh mine.sh'");
+    let workload = WORKLOAD.replace("[cluster]", "[cluster]\nmay-lose-tail = true\nsync-setup = true");
+    fs::write(lab.file(), workload.replace(r#"set = "required""#, &checks)).unwrap();
+    lab
 }
+
+#[test]
+fn a_checker_need_not_judge_a_prefix_that_is_empty() {
+    let summary = crash(&abstaining(lazy(), "required"), &["--partition=1/4"]).expect_code(0).json();
+    assert_ne!(summary["checks"]["mine"], 0);
+}
+
+fn leaves_a_gap_undecided(mode: &str) {
+    let lab = abstaining(scattered(), mode);
+    let summary = crash_until(&lab, "a state is undecided", |lines| {
+        lines.iter().any(|line| line["outcome"] == "undecided")
+    })
+    .json();
+    assert!(summary["doubt"].to_string().contains("`mine` gave no verdict"), "{summary:#}");
+}
+
+cases!(a_prefix_that_a_checker_does_not_judge_explains_no_gap {
+    required => leaves_a_gap_undecided("required"),
+    optional => leaves_a_gap_undecided("optional"),
+});
 
 fn commands(run: &str, check: &str, more: &[&str]) -> (Lab, Ended) {
     let lab = Lab::new("commands");

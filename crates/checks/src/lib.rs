@@ -154,6 +154,8 @@ pub struct CheckResult {
     pub verdict: Verdict,
     /// For `unknown`: the reason. For `valid`: a caveat to show beside it.
     pub reason: Option<String>,
+    /// Whether the history keeps the promise, and is `unknown` only because nothing could have been found in it.
+    pub is_vacuous: bool,
     /// How much there was to judge: `{"keys": 8, "replicas": 3}`.
     pub evidence: Map<String, Json>,
     /// At most one violation per kind and key, at most [`MAX_VIOLATIONS`], worst first.
@@ -174,6 +176,7 @@ impl CheckResult {
         CheckResult {
             verdict: Verdict::Unknown,
             reason: Some(reason.into()),
+            is_vacuous: false,
             evidence: Map::new(),
             violations: Vec::new(),
             violations_total: 0,

@@ -168,13 +168,22 @@ impl Load {
 
     /// The index of an answer, a snapshot or a delivery in which a node showed something that clients had changed.
     pub fn first_change_in(&self, history: &History) -> Option<u64> {
-        let shows = |op: &Op| match &op.snapshot {
-            Some(held) => held.values().any(|held| !held.value.is_nil()),
-            None => op.is_load() && (self.shows_change)(op),
-        };
         // The events of a watched register say nothing about its reads.
         let delivered = history.deliveries.first().filter(|_| self.has_messages()).map(|it| it.index);
-        delivered.or_else(|| history.ops.iter().find(|op| op.is_ok() && shows(op)).map(|op| op.index))
+        delivered.or_else(|| history.ops.iter().find(|op| self.may_show_change(op)).map(|op| op.index))
+    }
+
+    /// Whether a node that has kept nothing would answer `op` in the same way.
+    pub fn shows_nothing(&self, op: &Op) -> bool {
+        !self.may_show_change(op) || self.custom.is_some() && is_blank(op.output())
+    }
+
+    fn may_show_change(&self, op: &Op) -> bool {
+        match &op.snapshot {
+            _ if !op.is_ok() => false,
+            Some(held) => held.values().any(|held| !held.value.is_nil()),
+            None => op.is_load() && (self.shows_change)(op),
+        }
     }
 
     /// Whether it writes unique values, whose length is `load.value-size`.

@@ -256,6 +256,7 @@ mod tests {
             violations_total: violations.len() as u64,
             violations,
             excused: 0,
+            is_vacuous: false,
             stats: Default::default(),
         }
     }

@@ -282,6 +282,7 @@ mod tests {
                 violations: Vec::new(),
                 violations_total: u64::from(verdict == Verdict::Invalid),
                 excused: 0,
+                is_vacuous: false,
                 stats: Default::default(),
             })
             .collect();

@@ -161,6 +161,9 @@ pub struct CheckRow {
     /// The reason, if the verdict is unknown.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub reason: Option<String>,
+    /// See [`checks::CheckResult::is_vacuous`].
+    #[serde(skip)]
+    pub is_vacuous: bool,
     /// Counts of what it has judged.
     pub evidence: Map<String, Json>,
     /// The listed violations, worst first.

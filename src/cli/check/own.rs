@@ -107,6 +107,7 @@ fn recorded(row: &CheckRow) -> CheckResult {
     CheckResult {
         verdict: row.verdict,
         reason: row.reason.clone(),
+        is_vacuous: row.is_vacuous,
         evidence: row.evidence.clone(),
         affected: only.map(|only| (only.kind, row.violations_total)).into_iter().collect(),
         violations,

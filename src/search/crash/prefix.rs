@@ -1,7 +1,8 @@
 //! `may-lose-tail`: a state passes if the node shows what it had at some moment before the crash.
 //!
 //! **Definition.** There is a time such that the history is valid without the operations that began later, and with those that
-//! were open then as of unknown outcome.
+//! were open then as of unknown outcome. A check that has refuted one prefix has to confirm the one that fits: to give up or to
+//! abstain is not enough. Only a node that shows nothing needs no confirmation, as it can have no gap.
 //!
 //! **Complexity.** One judgment for each such time that is tried. Any time is no better than the one just before the next
 //! completion, so only those are. Where values are unique, the first guess is mostly right.
@@ -14,24 +15,24 @@ use super::life::{self, State};
 use super::state::{Judged, Verdict};
 use super::tester::{Stop, Tester};
 use crate::run::rig::Lived;
-use checks::CheckMode;
+use checks::Verdict as CheckVerdict;
 use histories::history::{History, Op, Value};
 use loads::{Effect, Load, Step};
+use reports::results::CheckRow;
 
 /// A state for which the times cannot all be tried so soon is undecided.
 const WITHIN: Duration = Duration::from_secs(30);
 
 impl Tester<'_> {
     /// `whole` has all that was acknowledged. If no prefix fits, the violation is that of the likeliest, if any is.
-    pub fn find_prefix(&self, whole: Judged, lived: &Lived, stop: Stop<'_>) -> Result<Judged, String> {
+    pub fn find_prefix(&self, mut whole: Judged, lived: &Lived, stop: Stop<'_>) -> Result<Judged, String> {
         if !matches!(&whole.recovered.verdict, Verdict::Failed(symptom) if !symptom.is_of_process) {
             return Ok(whole);
         }
         let (began, mut likeliest, crash_ns) = (Instant::now(), None, whole.state.time());
         let (ops, load) = (&whole.history.ops, self.common.subject.workload.load.kind);
         let latest_ns = latest_shown(&whole.history, load, crash_ns);
-        // The first change stays, as its unknown outcome already allows the empty prefix. Of reads alone a check may be unable to say
-        // anything, and then every state would fit.
+        // The first change stays, as its unknown outcome already allows the empty prefix.
         let changed_ns = ops.iter().find(|op| life::changes(load, op)).map_or(u64::MAX, |op| op.invoked_ns);
         let times = whole.state.life.main_ns..=crash_ns;
         let ends = ops.iter().map(Op::end_ns).filter(|end_ns| *end_ns > changed_ns && times.contains(end_ns));
@@ -39,24 +40,27 @@ impl Tester<'_> {
         cuts.sort_unstable_by_key(|cut_ns| {
             (Some(*cut_ns) < latest_ns, cut_ns.abs_diff(latest_ns.unwrap_or(0)))
         });
+        let is_empty = ops.iter().filter(|op| op.invoked_ns > crash_ns).all(|op| load.shows_nothing(op));
+        let (mut refuters, mut undecided) = (HashSet::from_iter(refuting(&whole.checks)), None);
         for cut_ns in cuts {
             let mut judged = self.judge(State { cut_ns: Some(cut_ns), ..whole.state.clone() }, lived)?;
-            if Some(cut_ns) < latest_ns
-                && let Some(name) = self.abstaining(&whole.recovered.verdict, &judged.recovered.verdict)
-            {
-                judged.recovered.verdict = Verdict::Undecided(format!(
-                    "no prefix with all writes that the node shows fits, and the checker `{name}` gave no verdict on a shorter one"
-                ));
-            }
-            if !matches!(judged.recovered.verdict, Verdict::Failed(_)) {
-                return Ok(judged);
+            refuters.extend(refuting(&judged.checks));
+            match (&judged.recovered.verdict, doubt(&judged.checks, &refuters)) {
+                (Verdict::Failed(_), _) => _ = likeliest.get_or_insert(judged),
+                (Verdict::Passed(_), Some(why)) if !is_empty => {
+                    judged.recovered.verdict = Verdict::Undecided(why);
+                    undecided.get_or_insert(judged);
+                }
+                _ => return Ok(judged),
             }
             if stop() || began.elapsed() >= WITHIN {
                 let why = "no prefix of the writes that was tried fits, but there are more; a shorter load has fewer";
-                judged.recovered.verdict = Verdict::Undecided(why.to_owned());
-                return Ok(judged);
+                whole.recovered.verdict = Verdict::Undecided(why.to_owned());
+                return Ok(whole);
             }
-            likeliest.get_or_insert(judged);
+        }
+        if let Some(judged) = undecided {
+            return Ok(judged);
         }
         let (mut judged, which) = match likeliest.filter(|_| latest_ns.is_some()) {
             Some(judged) => (judged, "the writes up to the latest that it shows"),
@@ -70,16 +74,22 @@ impl Tester<'_> {
         }
         Ok(judged)
     }
+}
 
-    /// The user's required checker that has refuted the `whole` history, but has not decided its `prefix`. Unlike the built-in
-    /// checks, it need not object to values that nobody wrote.
-    fn abstaining<'v>(&self, whole: &'v Verdict, prefix: &Verdict) -> Option<&'v str> {
-        let (Verdict::Failed(symptom), Verdict::Passed(decided)) = (whole, prefix) else { return None };
-        let (workload, name) = (&self.common.subject.workload, &symptom.kind.check);
-        let is_owed = workload.checkers.iter().any(|own| own.name == *name)
-            && workload.checks.contains(&(name.clone(), CheckMode::Required));
-        (is_owed && !decided.contains(name)).then_some(name.as_str())
-    }
+/// The names of those `checks` that fail a history.
+fn refuting(checks: &[CheckRow]) -> impl Iterator<Item = String> {
+    let refutes =
+        |check: &&CheckRow| check.mode.forbids_violations() && check.verdict == CheckVerdict::Invalid;
+    checks.iter().filter(refutes).map(|check| check.name.clone())
+}
+
+/// Why a prefix that none of its `checks` refutes may still not fit.
+fn doubt(checks: &[CheckRow], refuters: &HashSet<String>) -> Option<String> {
+    let mut silent =
+        checks.iter().filter(|check| check.verdict == CheckVerdict::Unknown && !check.is_vacuous);
+    let CheckRow { name, reason, .. } = silent.find(|check| refuters.contains(&check.name))?;
+    let reason = reason.as_deref().unwrap_or_default();
+    Some(format!("no prefix of the writes is known to fit, and `{name}` gave no verdict on one: {reason}"))
 }
 
 /// When the latest write before the crash began whose value is seen after it. The amounts of a counter tell nothing.

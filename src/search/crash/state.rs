@@ -14,6 +14,7 @@ use checks::evidence::Because;
 use checks::{CheckMode, Verdict as CheckVerdict};
 use histories::history::model::Agreement;
 use histories::history::{History, Phase};
+use reports::results::CheckRow;
 
 pub enum Verdict {
     /// With the required checks that could have found something.
@@ -52,6 +53,7 @@ pub struct Judged {
     pub state: State,
     pub transcript: (Transcript, Instant),
     pub history: History,
+    pub checks: Vec<CheckRow>,
     /// It has no life yet.
     pub recovered: Recovered,
 }
@@ -70,7 +72,7 @@ impl Tester<'_> {
         if subject.workload.cluster.may_lose_tail {
             judged = self.find_prefix(judged, &lived, manner.stop)?;
         }
-        let Judged { state, transcript, history, mut recovered } = judged;
+        let Judged { state, transcript, history, mut recovered, .. } = judged;
         recovered.life = matches!(recovered.verdict, Verdict::Passed(_)).then(|| {
             Arc::new(Life::new((Origin::Recovery(state), lived), transcript, &history, &subject.workload))
         });
@@ -146,7 +148,7 @@ impl Tester<'_> {
         let has_waited = history.ops.iter().any(|op| op.invoked_ns >= healed_ns && !op.is_ok())
             || history.settled.is_some_and(|settled| settled.how != Agreement::Agreed);
         let recovered = Recovered { verdict, history: text, life: None, has_written, has_looked, has_waited };
-        Ok(Judged { state, transcript, history, recovered })
+        Ok(Judged { state, transcript, history, checks: results.checks, recovered })
     }
 }
 

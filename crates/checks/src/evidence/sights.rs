@@ -19,7 +19,9 @@ pub(super) fn entry(run: &Run, check: &Check) -> Option<Entry> {
 /// Turns a `valid` of `check` into `unknown` while its entry is open.
 pub(crate) fn earned(run: &Run, check: &Check, result: CheckResult) -> CheckResult {
     match (result.verdict == Verdict::Valid).then(|| entry(run, check)?.open).flatten() {
-        Some(reason) => CheckResult { verdict: Verdict::Unknown, reason: Some(reason), ..result },
+        Some(reason) => {
+            CheckResult { verdict: Verdict::Unknown, reason: Some(reason), is_vacuous: true, ..result }
+        }
         None => result,
     }
 }

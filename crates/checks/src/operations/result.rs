@@ -27,7 +27,7 @@ pub fn of_run(plain: &Registration, run: &Run) -> CheckResult {
     let has_reads = run.history.asked.contains_key("own-writes");
     let is_blind = |reason: &str| !(has_reads && reason == isolation::UNORDERED_WRITES);
     if result.verdict == Verdict::Valid && result.reason.as_deref().is_some_and(is_blind) {
-        result.verdict = Verdict::Unknown;
+        (result.verdict, result.is_vacuous) = (Verdict::Unknown, true);
     }
     result
 }
@@ -86,6 +86,7 @@ pub(crate) fn check_result(
     CheckResult {
         verdict: answer.verdict,
         reason: answer.reason,
+        is_vacuous: false,
         evidence: answer.evidence,
         violations: answer.proofs.into_iter().take(MAX_VIOLATIONS).map(tell).collect(),
         violations_total: answer.total,

@@ -269,6 +269,16 @@ fn keeps_a_prefix(check: &str, kind_of_loss: &str, more: &[&str]) {
     assert!(story.contains("No prefix of the writes"), "{story}");
 }
 
+#[test]
+fn a_prefix_is_not_looked_for_without_a_check_that_sees_gaps() {
+    let lab = Lab::new("storage");
+    command(&lab, &["init", "storage"]).expect_code(0);
+    let words =
+        ["crash", "storage.toml", "--set=cluster.may-lose-tail=true", "--unset=checks.linearizability"];
+    let ended = command(&lab, &words);
+    assert!(ended.expect_code(2).stderr.contains("in [checks]: linearizability"), "{}", ended.stderr);
+}
+
 /// A checker of the last read, which judges nothing until an addition is acknowledged.
 const ABSTAINS: &str = r#"
 all=$(cat) wrong=
@@ -301,7 +311,7 @@ fn a_checker_need_not_judge_a_prefix_that_is_empty() {
 fn leaves_a_gap_undecided(mode: &str) {
     let lab = abstaining(scattered(), mode);
     let summary = crash_until(&lab, "a state is undecided", |lines| {
-        lines.iter().any(|line| line["outcome"] == "undecided")
+        lines.iter().any(|line| line["state"]["outcome"] == "undecided")
     })
     .json();
     assert!(summary["doubt"].to_string().contains("`mine` gave no verdict"), "{summary:#}");

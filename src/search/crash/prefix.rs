@@ -2,7 +2,7 @@
 //!
 //! **Definition.** There is a time such that the history is valid without the operations that began later, and with those that
 //! were open then as of unknown outcome. A check that has refuted one prefix has to confirm the one that fits: to give up or to
-//! abstain is not enough. Only a node that shows nothing needs no confirmation, as it can have no gap.
+//! abstain is not enough. Only the empty prefix needs no confirmation, if the node shows nothing.
 //!
 //! **Complexity.** One judgment for each such time that is tried. Any time is no better than the one just before the next
 //! completion, so only those are. Where values are unique, the first guess is mostly right.
@@ -40,14 +40,17 @@ impl Tester<'_> {
         cuts.sort_unstable_by_key(|cut_ns| {
             (Some(*cut_ns) < latest_ns, cut_ns.abs_diff(latest_ns.unwrap_or(0)))
         });
-        let is_empty = ops.iter().filter(|op| op.invoked_ns > crash_ns).all(|op| load.shows_nothing(op));
+        let is_empty = |op: &Op| match op.invoked_ns > crash_ns {
+            true => load.shows_nothing(op),
+            false => !(op.is_ok() && life::changes(load, op)),
+        };
         let (mut refuters, mut undecided) = (HashSet::from_iter(refuting(&whole.checks)), None);
         for cut_ns in cuts {
             let mut judged = self.judge(State { cut_ns: Some(cut_ns), ..whole.state.clone() }, lived)?;
             refuters.extend(refuting(&judged.checks));
             match (&judged.recovered.verdict, doubt(&judged.checks, &refuters)) {
                 (Verdict::Failed(_), _) => _ = likeliest.get_or_insert(judged),
-                (Verdict::Passed(_), Some(why)) if !is_empty => {
+                (Verdict::Passed(_), Some(why)) if !judged.history.ops.iter().all(is_empty) => {
                     judged.recovered.verdict = Verdict::Undecided(why);
                     undecided.get_or_insert(judged);
                 }
@@ -85,8 +88,9 @@ fn refuting(checks: &[CheckRow]) -> impl Iterator<Item = String> {
 
 /// Why a prefix that none of its `checks` refutes may still not fit.
 fn doubt(checks: &[CheckRow], refuters: &HashSet<String>) -> Option<String> {
-    let mut silent =
-        checks.iter().filter(|check| check.verdict == CheckVerdict::Unknown && !check.is_vacuous);
+    // The other built-in checks never give up: they are unknown if they have had too little to compare.
+    let may_give_up = checks.iter().filter(|row| row.check().is_none_or(|check| check.plain.is_some()));
+    let mut silent = may_give_up.filter(|check| check.verdict == CheckVerdict::Unknown && !check.is_vacuous);
     let CheckRow { name, reason, .. } = silent.find(|check| refuters.contains(&check.name))?;
     let reason = reason.as_deref().unwrap_or_default();
     Some(format!("no prefix of the writes is known to fit, and `{name}` gave no verdict on one: {reason}"))

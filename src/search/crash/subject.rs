@@ -50,9 +50,10 @@ impl Subject {
     }
 
     /// # Errors
-    /// The workload promises nothing of a crash.
+    /// The workload promises nothing of a crash, or has no check for what it promises.
     pub fn check(workload: &Workload) -> Result<(), String> {
         match workload.cluster.durability {
+            Durability::Disk if workload.cluster.may_lose_tail => must_see_gaps(workload),
             Durability::Disk => Ok(()),
             _ => Err(
                 "the workload does not promise that writes survive a power loss; if the system does, say \
@@ -119,6 +120,25 @@ impl Subject {
         workload.cluster.shared.extend(self.commands.as_ref().map(|_| commands::outputs(scratch)));
         workload
     }
+}
+
+/// A gap shows as a value that no write of the prefix explains. The checks of durability look only for what is missing, so with them
+/// alone the empty prefix would fit every state.
+fn must_see_gaps(workload: &Workload) -> Result<(), String> {
+    let fitting: Vec<&str> = checks::of_load(workload.load.kind)
+        .filter(|check| check.plain.is_some())
+        .map(|check| check.name)
+        .collect();
+    let sees = |name: &str| fitting.contains(&name) || workload.checkers.iter().any(|own| own.name == name);
+    if fitting.is_empty()
+        || workload.checks.iter().any(|(name, mode)| mode.forbids_violations() && sees(name))
+    {
+        return Ok(());
+    }
+    Err(format!(
+        "with may-lose-tail = true, none of the workload's checks would notice a gap in the writes; require one of these in [checks]: {}",
+        fitting.join(", ")
+    ))
 }
 
 /// Whether the workload says `sync-setup = true`. In a run that is the default, but here it has to be asked for.

@@ -82,7 +82,7 @@ def perform(binary: str, seed: int, root: Path, keep: bool, simulate: bool) -> R
         run = Run(plan, store, "broken", [f"{' and '.join(nodes)} never reached the holder.", *results["why"]])
     else:
         run = Run(plan, store, VERDICTS[code], results["why"])
-    if not keep:
+    if not keep and not run.failed():
         shutil.rmtree(plan.folder, ignore_errors=True)
     return run
 
@@ -94,6 +94,8 @@ def describe(run: Run, binary: str) -> None:
         print(f"  {line}")
     for line in toml(plan.workload).splitlines():
         print(f"    {line}")
+    if run.failed():
+        print(f"  its files: {plan.folder}")
     flag = " --simulate" if plan.has("simulated") else ""
     print(f"  again: .ci/sweep --binary {shlex.quote(binary)} --seeds {seed}..{seed}{flag} --keep results/sweep\n", flush=True)
 
@@ -161,7 +163,8 @@ def main() -> int:
     finally:
         STOPPING.set()
         pool.shutdown(cancel_futures=True)
-        if not args.keep:
+        # A failure may depend on timing, so that its seed does not repeat it.
+        if not args.keep and not any(run.failed() for run in runs):
             shutil.rmtree(root, ignore_errors=True)
     return 0 if summarize(runs) else 1
 

@@ -203,6 +203,22 @@ fn the_node_that_refuses_changes_is_named_also_if_it_was_asked_last() {
     assert!(why.starts_with("no change was acknowledged at B") && why.contains("A is the leader"), "{why}");
 }
 
+#[test]
+fn one_failed_change_is_tried_again_only_if_none_succeeded_since_a_restart() {
+    let stalled = |writes: &[(&str, &str, u64)]| {
+        let build = writes.iter().fold(loaded().restart("A", 200, 300), |build, (outcome, node, ms)| {
+            build.write_as(outcome, *ms, node, ("k2", *ms as i64), "", [*ms, ms + 1])
+        });
+        let mut record = RunRecord::read_from(build.text().as_bytes(), Path::new("h"), None).unwrap();
+        evidence::stalled(&Run::prepared(&mut record), &[])
+    };
+    let at_a = || Some("A".to_owned());
+    assert_eq!(stalled(&[("fail", "A", 400)]), [None, at_a()]);
+    assert_eq!(stalled(&[("fail", "A", 400), ("ok", "B", 500)]), [at_a()]);
+    assert_eq!(stalled(&[("fail", "A", 250)]), []);
+    assert_eq!(stalled(&[("ok", "A", 400), ("fail", "A", 500)]), []);
+}
+
 /// Tries all outcomes of three writes, of which the first two set up the scenario.
 #[test]
 fn one_request_of_a_premise_must_succeed() {

@@ -161,8 +161,8 @@ def exits_once(plan: Plan) -> None:
 def read_only(plan: Plan) -> None:
     flaw(plan)
     plan.store["moment"] = "restart"
-    # The load has to go on for some changes to be refused.
-    plan.fault("kill", plan.store["flawed"], 0.2, then_s=1.5)
+    # The load has to go on for some changes to be refused. With every other seed they are few.
+    plan.fault("kill", plan.store["flawed"], 0.2, then_s=1.5 if plan.workload["seed"] % 2 else 0)
 
 
 def from_restart(plan: Plan) -> None:

@@ -7,7 +7,7 @@ use super::operations::{Calm, GRACE_NS, OF_A_LOAD, grouped, is_disturbed, leader
 use super::{Because, Entry};
 use crate::Run;
 use crate::findings::text::at;
-use histories::history::{Op, Outcome};
+use histories::history::{History, Op, Outcome};
 
 /// The last change that succeeded, and the later ones that had no reason to fail.
 struct Tail<'h> {
@@ -16,11 +16,17 @@ struct Tail<'h> {
     /// `None`: this node has taken none.
     last: Option<&'h Op>,
     failed: Vec<&'h Op>,
+    /// Whether changes were tried since a restart, and all failed. Few or excused failures prove nothing, but are a reason to go on.
+    fails_since_restart: bool,
 }
 
 impl Tail<'_> {
     fn has_stalled(&self) -> bool {
         self.failed.len() >= OF_A_LOAD
+    }
+
+    fn is_suspect(&self) -> bool {
+        self.has_stalled() || self.fails_since_restart
     }
 }
 
@@ -32,7 +38,7 @@ pub(super) fn entry(run: &Run) -> Option<Entry> {
     let stalled = tails.iter().filter(|tail| tail.has_stalled());
     let seen = match stalled.min_by_key(|tail| is_partial && tail.node.is_none()) {
         None => Ok(vec![tails.first()?.last?.index]),
-        Some(Tail { node, last, failed }) => Err(format!(
+        Some(Tail { node, last, failed, .. }) => Err(format!(
             "no change was acknowledged{}{}, although {} were tried with all faults lifted{}{}",
             node.map(|node| format!(" at {node}")).unwrap_or_default(),
             last.map(|op| format!(" after {}", at(op.end_ns()))).unwrap_or_default(),
@@ -50,7 +56,7 @@ pub fn stalled(run: &Run, to_leader: &[String]) -> Vec<Option<String>> {
     // If the load has already shown that a node refuses everything, it need not be tried again.
     let is_news = LazyCell::new(|| super::operations::entries(run).iter().all(|entry| entry.open.is_none()));
     let tails = tails(run, to_leader).into_iter();
-    let stalled = tails.filter(|tail| tail.has_stalled() && (tail.last.is_some() || *is_news));
+    let stalled = tails.filter(|tail| tail.is_suspect() && (tail.last.is_some() || *is_news));
     stalled.map(|tail| tail.node.map(str::to_owned)).collect()
 }
 
@@ -77,16 +83,13 @@ fn tails<'h>(run: &Run<'h>, to_leader: &[String]) -> Vec<Tail<'h>> {
         let is_owed = |op: &&Op| {
             !(may_refuse && op.outcome == Outcome::Fail)
                 && op.node.as_ref().is_none_or(|node| !history.may_stay_away(node))
-                && op.returned_ns.is_some_and(|ns| calm.is_undisturbed(op, 0, ns))
         };
-        (
-            Tail {
-                node,
-                last: before.last().copied(),
-                failed: later.iter().copied().filter(is_owed).collect(),
-            },
-            may_refuse,
-        )
+        let (last, owed) = (before.last().copied(), later.iter().copied().filter(is_owed));
+        let latest = owed.clone().next_back().filter(|op| node.is_none() || !run.is_left_to_leader(op));
+        let fails_since_restart = latest.is_some_and(|op| has_restarted(history, node, last, op));
+        let failed =
+            owed.filter(|op| op.returned_ns.is_some_and(|ns| calm.is_undisturbed(op, 0, ns))).collect();
+        (Tail { node, last, failed, fails_since_restart }, may_refuse)
     };
     let (of_cluster, may_refuse) = tail(None, &changes);
     if of_cluster.last.is_none() {
@@ -103,6 +106,13 @@ fn tails<'h>(run: &Run<'h>, to_leader: &[String]) -> Vec<Tail<'h>> {
     std::iter::once(of_cluster).chain(of_nodes).collect()
 }
 
+/// Whether `node`, or without it any node, was started again before `later`, and after `earlier` if there is one.
+fn has_restarted(history: &History, node: Option<&str>, earlier: Option<&Op>, later: &Op) -> bool {
+    let own = history.lives.iter().filter(|(id, _)| node.is_none_or(|node| node == &***id));
+    let mut restarts = own.flat_map(|(_, lives)| lives.iter().skip(1));
+    restarts.any(|life| (earlier.map_or(0, |op| op.invoked_ns)..later.invoked_ns).contains(&life.started_ns))
+}
+
 /// Whether a node that has taken no change has to. It may be chance that none came to it before a fault broke it.
 fn owes_a_first(run: &Run, tail: &Tail) -> bool {
     let first_fault_ns = run.history.faults.iter().map(|fault| fault.began_ns).min().unwrap_or(u64::MAX);
@@ -110,5 +120,5 @@ fn owes_a_first(run: &Run, tail: &Tail) -> bool {
     let is_of_standby = |op: &&Op| {
         run.load.spec(&op.f).may_fail && op.outcome == Outcome::Fail && op.returned_ns < Some(first_fault_ns)
     };
-    tail.has_stalled() && !tail.failed.iter().any(is_of_standby)
+    tail.is_suspect() && !tail.failed.iter().any(is_of_standby)
 }

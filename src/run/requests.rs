@@ -41,7 +41,7 @@ pub(super) fn start(
             tokio::time::sleep_until((epoch + at).into()).await;
             let named = nodes.iter().position(|id| *id == node);
             // Same fallback as load clients when no leader is known.
-            let place = named.or_else(|| targets.leaders().believed()).unwrap_or(0);
+            let place = named.or_else(|| targets.leaders().most_followed()).unwrap_or(0);
             // A client is gone only if the run is ending.
             let _ = queues[place].send(request);
         }

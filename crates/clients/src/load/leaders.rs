@@ -47,6 +47,7 @@ struct RoleClaim {
     role: Option<Arc<str>>,
     term: Option<u64>,
     leads: bool,
+    leader: Option<Arc<str>>,
 }
 
 impl Leaders {
@@ -82,6 +83,18 @@ impl Leaders {
     /// The index of the node to send writes to: the leader, otherwise the node that was named last.
     pub fn believed(&self) -> Option<usize> {
         Some(self.believed.load(Ordering::Relaxed)).filter(|place| *place != NOBODY)
+    }
+
+    /// The same for a single request. Clients take turns between two leaders of one term, as their claims come in, which tests both.
+    /// One request must not be left to that chance, so it goes to the leader that more nodes follow.
+    pub fn most_followed(&self) -> Option<usize> {
+        let state = self.state.lock();
+        let followers = |place: usize| {
+            let claims = state.claims.iter().flatten();
+            claims.filter(|claim| claim.leader.as_ref() == Some(&self.nodes[place])).count()
+        };
+        let best = state.leading().max_by_key(|(place, claim)| (claim.term, followers(*place), claim.at));
+        best.map(|(place, _)| place).or_else(|| self.believed())
     }
 
     /// Whether the leader cannot be known: each node has answered without a role, and the workload does not define one.
@@ -130,6 +143,7 @@ impl Leaders {
                     role: claim.role.clone(),
                     term: claim.term,
                     leads: claim.leads(),
+                    leader: claim.leader.clone(),
                 });
             }
         });
@@ -157,11 +171,9 @@ impl Leaders {
     /// The nodes whose last claim was to lead, the highest term first. Each shard has its own.
     pub fn all_leading(&self) -> Vec<Arc<str>> {
         let state = self.state.lock();
-        let claims =
-            state.claims.iter().zip(&self.nodes).filter_map(|(claim, node)| Some((claim.as_ref()?, node)));
-        let mut leading: Vec<_> = claims.filter(|(claim, _)| claim.leads).collect();
-        leading.sort_by_key(|(claim, _)| std::cmp::Reverse((claim.term, claim.at)));
-        leading.into_iter().map(|(_, node)| Arc::clone(node)).collect()
+        let mut leading: Vec<_> = state.leading().collect();
+        leading.sort_by_key(|(_, claim)| std::cmp::Reverse((claim.term, claim.at)));
+        leading.into_iter().map(|(place, _)| Arc::clone(&self.nodes[place])).collect()
     }
 
     fn change(&self, change: impl FnOnce(&mut KnownLeaders)) {
@@ -175,11 +187,16 @@ impl Leaders {
 
 impl KnownLeaders {
     fn leader(&self) -> Option<usize> {
-        let leads = |(place, claim): (usize, &Option<RoleClaim>)| {
-            let claim = claim.as_ref().filter(|claim| claim.leads)?;
-            Some((claim.term, claim.at, place))
-        };
-        self.claims.iter().enumerate().filter_map(leads).max().map(|(_, _, place)| place).or(self.configured)
+        self.leading()
+            .max_by_key(|(_, claim)| (claim.term, claim.at))
+            .map(|(place, _)| place)
+            .or(self.configured)
+    }
+
+    /// The nodes whose last claim was to lead.
+    fn leading(&self) -> impl Iterator<Item = (usize, &RoleClaim)> {
+        let claims = self.claims.iter().enumerate();
+        claims.filter_map(|(place, claim)| Some((place, claim.as_ref().filter(|claim| claim.leads)?)))
     }
 }
 
@@ -217,6 +234,18 @@ mod tests {
         leaders.heard(1, &says("follower", Some(3)));
         leaders.heard(0, &says("follower", Some(3)));
         assert_eq!(leaders.leader(), None);
+    }
+
+    #[test]
+    fn of_two_leaders_of_one_term_a_single_request_goes_to_the_one_with_followers() {
+        let (leaders, mut follows_b) = (leaders(), says("follower", Some(2)));
+        follows_b.claim.as_mut().unwrap().leader = Some("B".into());
+        leaders.heard(2, &follows_b);
+        leaders.heard(1, &says("leader", Some(2)));
+        leaders.heard(0, &says("leader", Some(2)));
+        assert_eq!((leaders.believed(), leaders.most_followed()), (Some(0), Some(1)));
+        leaders.heard(0, &says("leader", Some(3)));
+        assert_eq!(leaders.most_followed(), Some(0));
     }
 
     #[test]

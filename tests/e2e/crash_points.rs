@@ -271,12 +271,9 @@ fn keeps_a_prefix(check: &str, kind_of_loss: &str, more: &[&str]) {
 
 #[test]
 fn a_prefix_is_not_looked_for_without_a_check_that_sees_gaps() {
-    let lab = Lab::new("storage");
-    command(&lab, &["init", "storage"]).expect_code(0);
-    let words =
-        ["crash", "storage.toml", "--set=cluster.may-lose-tail=true", "--unset=checks.linearizability"];
-    let ended = command(&lab, &words);
-    assert!(ended.expect_code(2).stderr.contains("in [checks]: linearizability"), "{}", ended.stderr);
+    let flags = ["--set=cluster.may-lose-tail=true", "--unset=checks.set", "--set=checks.recovery=required"];
+    let ended = crash(&lazy(), &flags);
+    assert!(ended.expect_code(2).stderr.contains("would notice a gap"), "{}", ended.stderr);
 }
 
 /// A checker of the last read, which judges nothing until an addition is acknowledged.

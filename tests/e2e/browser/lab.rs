@@ -1,6 +1,7 @@
 //! The page of `harness lab` with a real cluster.
 
 use std::path::{Path, PathBuf};
+use std::time::{Duration, Instant};
 
 use serde_json::json;
 
@@ -206,9 +207,18 @@ fn two_browsers_see_the_same_and_act_on_the_same_cluster() {
     browser.eval("$('settle').click()");
     browser.turn_to(&first);
     until(&mut browser, "!$('verdict').hidden && phase === 'running' && !state.load.running");
-    let shown = browser.eval(SHOWN);
-    browser.turn_to(&second);
-    until(&mut browser, &format!("{SHOWN} === {shown}"));
+    // What B holds after its restart may be shown later than the verdict, so both windows are read each time.
+    let began = Instant::now();
+    loop {
+        let [one, other] = [&first, &second].map(|window| {
+            browser.turn_to(window);
+            browser.eval(SHOWN)
+        });
+        if one == other {
+            break;
+        }
+        assert!(began.elapsed() < Duration::from_secs(110), "the windows differ:\n{one}\n{other}");
+    }
 
     // Closing one window does not affect the other.
     browser.eval("$('load-toggle').click()");

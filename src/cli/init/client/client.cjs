@@ -1,20 +1,27 @@
 // A client program for harness: one request on each line of standard input, one answer on standard output.
+// Load all that you need before you read the input: from then on, that time counts against `client.timeout`.
+const http = require("node:http");
 const readline = require("node:readline");
+const { text } = require("node:stream/consumers");
 
 // Put your driver here, with its retries off. This one asks the bundled store. Time out before `client.timeout` does.
-async function perform({ host, port }, { f, key, value }) {
-  const url = `http://${host}:${port}`;
-  const signal = AbortSignal.timeout(1000);
+// It avoids `fetch`, whose first call loads a library and can take seconds on a busy machine.
+async function ask({ host, port }, method, path, body) {
+  const response = await new Promise((resolve, reject) => {
+    http.request({ host, port, method, path, signal: AbortSignal.timeout(1000) }, resolve).on("error", reject).end(body);
+  });
+  return { status: response.statusCode, body: await text(response) };
+}
+
+async function perform(node, { f, key, value }) {
   if (f === "write") {
-    const response = await fetch(`${url}/put`, { method: "POST", body: JSON.stringify({ key, value }), signal });
-    await response.text();
-    return { type: response.ok ? "ok" : "info" };
+    const { status } = await ask(node, "POST", "/put", JSON.stringify({ key, value }));
+    return { type: status === 200 ? "ok" : "info" };
   }
   if (f === "read") {
-    const response = await fetch(`${url}/get?key=${key}`, { signal });
-    const body = await response.json();
-    if (response.status === 404) return { type: "ok", value: null };
-    return response.ok ? { type: "ok", value: body.value } : { type: "fail", error: `status ${response.status}` };
+    const { status, body } = await ask(node, "GET", `/get?key=${encodeURIComponent(key)}`);
+    if (status === 404) return { type: "ok", value: null };
+    return status === 200 ? { type: "ok", value: JSON.parse(body).value } : { type: "fail", error: `status ${status}` };
   }
   return { type: "fail", error: `no operation ${f}` };
 }
@@ -28,7 +35,7 @@ readline.createInterface({ input: process.stdin }).on("line", async (line) => {
   }
   // "fail": it certainly did not happen. "info": it may have happened.
   const answer = await perform(nodes.get(request.node), request).catch((error) => ({
-    type: error.cause?.code === "ECONNREFUSED" ? "fail" : "info",
+    type: error.code === "ECONNREFUSED" ? "fail" : "info",
     error: String(error.cause ?? error),
   }));
   console.log(JSON.stringify({ id: request.id, ...answer })); // print all else with console.error

@@ -59,14 +59,16 @@ fn crash(lab: &Lab, more: &[&str]) -> Ended {
     command(lab, &[&["crash", &file, "--json", "--for=10m", "--out=found", "--jobs=2"], more].concat())
 }
 
-/// Interrupts the search as soon as the lines of its journal show `what`.
-fn crash_until(lab: &Lab, what: &str, show: impl Fn(&[Json]) -> bool) -> Ended {
+/// Ends a search by `signal` as soon as the lines of its journal are `enough`.
+fn interrupted(lab: &Lab, more: &[&str], signal: Signal, enough: impl Fn(&[Json]) -> bool) -> Ended {
     let mut command = lab.command();
-    command.arg("crash").arg(lab.file()).args(["--json", "--for=10m", "--out=found", "--jobs=2"]);
+    command.arg("crash").arg(lab.file()).args(["--json", "--for=10m", "--out=found", "--jobs=2"]).args(more);
     let mut running = lab.start_command(command);
-    running.until(what, || show(&journal(lab)));
-    running.signal(Signal::SIGINT);
-    running.wait()
+    running.until("the journal shows enough", || enough(&journal(lab)));
+    running.signal(signal);
+    let ended = running.wait();
+    lab.nothing_left();
+    ended
 }
 
 fn first_finding(lab: &Lab, more: &[&str]) -> Json {
@@ -222,7 +224,7 @@ fn two_errors_are_two_findings_and_each_folder_has_the_program() {
     let before = "[ -e head ] || { echo whole > head; sync head; }; [ -s head ] || { echo 'error: no header' >&2; exit 1; }
         grep -q whole head || { echo 'error: bad header' >&2; exit 1; }";
     let lab = lab(before, REPLACES);
-    let ended = crash_until(&lab, "both are found", |lines| {
+    let ended = interrupted(&lab, &[], Signal::SIGINT, |lines| {
         lines.iter().filter(|line| line["found"].is_object()).count() >= 2
     });
     let findings = ended.expect_code(1).json()["findings"].as_array().unwrap().clone();
@@ -307,10 +309,7 @@ fn a_checker_need_not_judge_a_prefix_that_is_empty() {
 
 fn leaves_a_gap_undecided(mode: &str) {
     let lab = abstaining(scattered(), mode);
-    let summary = crash_until(&lab, "a state is undecided", |lines| {
-        lines.iter().any(|line| line["state"]["outcome"] == "undecided")
-    })
-    .json();
+    let summary = crash(&lab, &[]).expect_code(3).json();
     assert!(summary["doubt"].to_string().contains("`mine` gave no verdict"), "{summary:#}");
 }
 
@@ -318,6 +317,17 @@ cases!(a_prefix_that_a_checker_does_not_judge_explains_no_gap {
     required => leaves_a_gap_undecided("required"),
     optional => leaves_a_gap_undecided("optional"),
 });
+
+/// As a search does, this checker confirms the right histories and gives up on the wrong ones.
+#[test]
+fn a_state_on_which_a_required_check_gives_up_has_not_passed() {
+    let lab = abstaining(lazy(), "required");
+    let gives_up = r#"[ $wrong ] && exec echo '{"judged":1,"violations":[],"unknown":"too hard"}'; index="#;
+    fs::write(lab.dir.path().join("mine.sh"), ABSTAINS.replace("index=", gives_up)).unwrap();
+    let summary = crash(&lab, &["--set=cluster.may-lose-tail=false"]).expect_code(3).json();
+    assert_ne!(summary["checks"]["mine"], 0);
+    assert!(summary["doubt"].to_string().contains("`mine` gave no verdict: too hard"), "{summary:#}");
+}
 
 fn commands(run: &str, check: &str, more: &[&str]) -> (Lab, Ended) {
     let lab = Lab::new("commands");
@@ -428,30 +438,13 @@ fn journal(lab: &Lab) -> Vec<Json> {
     text.lines().filter_map(|line| serde_json::from_str(line).ok()).collect()
 }
 
-/// Ends a search by `signal` once the journal has so many lines.
-fn interrupted(lab: &Lab, lines: usize, signal: Signal) -> Ended {
-    let mut command = lab.command();
-    command.arg("crash").arg(lab.file()).args([
-        "--json",
-        "--for=10m",
-        "--out=found",
-        "--jobs=2",
-        "--set=load.duration=1s",
-    ]);
-    let mut running = lab.start_command(command);
-    running.until("states have been tried", || journal(lab).len() >= lines);
-    running.signal(signal);
-    let ended = running.wait();
-    lab.nothing_left();
-    ended
-}
-
 #[test]
 fn a_search_resumes_until_its_program_changes() {
     let lab = lab(":", REPLACES);
-    interrupted(&lab, 5, Signal::SIGKILL);
+    let longer = ["--set=load.duration=1s"];
+    interrupted(&lab, &longer, Signal::SIGKILL, |lines| lines.len() >= 5);
     let before = journal(&lab);
-    let ended = interrupted(&lab, before.len() + 5, Signal::SIGINT);
+    let ended = interrupted(&lab, &longer, Signal::SIGINT, |lines| lines.len() >= before.len() + 5);
     assert!(ended.expect_code(130).stderr.contains("resuming after"), "{}", ended.stderr);
     let is_own = |line: &&Json| line["state"]["stage"] == "load";
     let ids: Vec<Json> =

@@ -33,6 +33,8 @@ FLAWS: dict[str, dict[str, object]] = {
     "refuses-torn": {"load": "register", "model": "posix"},
     "skips-gaps": {"contract": "prefix", "load": "register", "model": "posix"},
 }
+# It objects to nothing, and has nothing to judge in early states. Neither may change what the other check decides.
+CHECKER = """echo '{"violations":[],"judged":'$(grep '"main"' | grep -c '"ok"')'}'"""
 
 
 def perform(binary: str, seed: int) -> bool:
@@ -46,9 +48,13 @@ def perform(binary: str, seed: int) -> bool:
         "server": draw.random() < 0.3,
         "clients": draw.choice([1, 1, 3]),
         "sync-setup": draw.random() < 0.3,
+        "checker": draw.random() < 0.3,
+        "linearizability": draw.random() < 0.3,
         **FLAWS.get(flaw, {}),
     }
     load, check = LOADS[str(plan["load"])]
+    if plan["linearizability"] and plan["load"] in ("set", "counter"):
+        check = "linearizability"
     python = [sys.executable, "-S", "-B"]
     node = shlex.join([*python, str(HERE / "engine.py"), str(plan["contract"]), flaw]) + (" {{ port }}" if plan["server"] else "")
     driver = shlex.join([*python, str(HERE / "engine_client.py")])
@@ -75,8 +81,11 @@ def perform(binary: str, seed: int) -> bool:
         [checks]
         {check} = "required"
     """
+    if plan["checker"]:
+        workload += 'mine = "required"\n[checkers.mine]\ncommand = "sh mine.sh"\n'
     with tempfile.TemporaryDirectory(prefix="sweep-") as folder:
         Path(folder, "engine.toml").write_text(workload)
+        Path(folder, "mine.sh").write_text(CHECKER)
         flags = ["--for=10s" if flaw == "none" else "--for=3m", *(["--errors"] if plan["errors"] else [])]
         command = [binary, "crash", "engine.toml", f"--seed={seed}", "--jobs=1", "--fail-fast", "--quiet", *flags]
         ended = subprocess.run(command, cwd=folder, capture_output=True, text=True, check=False)

@@ -55,6 +55,7 @@ impl DecodedRun<'_, '_> {
             // The check does not use what could not be decoded.
             return result;
         }
-        CheckResult { verdict: Verdict::Unknown, reason: Some((*why).to_owned()), ..result }
+        let why_unknown = Some(crate::WhyUnknown::GivenUp);
+        CheckResult { verdict: Verdict::Unknown, reason: Some((*why).to_owned()), why_unknown, ..result }
     }
 }

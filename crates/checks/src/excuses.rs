@@ -105,7 +105,10 @@ fn after_losses(run: &Run, check: &Check, mut result: CheckResult) -> CheckResul
         let part = run.part(rest);
         result = DecodedHistory::new(&part).of(&part).judge(check);
     }
-    first
+    let given_up = Some(crate::WhyUnknown::GivenUp);
+    let is_unfinished =
+        result.why_unknown == given_up || result.verdict == Verdict::Invalid && judged >= MAX_JUDGED_AGAIN;
+    CheckResult { why_unknown: given_up.filter(|_| is_unfinished), ..first }
 }
 
 /// Takes from `ops` the least that makes an excused violation go away, and says whether there was anything. A right history stays

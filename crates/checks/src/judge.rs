@@ -73,7 +73,7 @@ fn judge_with(asked: &[(&str, CheckMode)], run: &Run, session_view: &SessionView
                 };
                 with_early_end(run, result)
             })
-            .unwrap_or_else(CheckResult::unknown),
+            .unwrap_or_else(CheckResult::given_up),
             (None, _) => CheckResult::unknown(crate::unchecked::reason(name)),
         };
         (name.to_owned(), mode, result)
@@ -172,7 +172,8 @@ impl SessionView {
     fn confirm(&self, check: &Check, result: CheckResult) -> CheckResult {
         match self.refuted.iter().find(|(name, _)| *name == check.name) {
             Some((_, reason)) if result.verdict == Verdict::Valid => {
-                CheckResult { verdict: Verdict::Unknown, reason: Some(reason.clone()), ..result }
+                let why_unknown = Some(crate::WhyUnknown::GivenUp);
+                CheckResult { verdict: Verdict::Unknown, reason: Some(reason.clone()), why_unknown, ..result }
             }
             _ => result,
         }

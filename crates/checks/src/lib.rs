@@ -149,13 +149,21 @@ impl ProofDetails {
     }
 }
 
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum WhyUnknown {
+    /// The history keeps the promise, but nothing could have been found in it.
+    Vacuous,
+    /// The history may well prove a violation, but the check could not find out, as when it runs out of time or memory.
+    GivenUp,
+}
+
 #[derive(Clone, Debug)]
 pub struct CheckResult {
     pub verdict: Verdict,
     /// For `unknown`: the reason. For `valid`: a caveat to show beside it.
     pub reason: Option<String>,
-    /// Whether the history keeps the promise, and is `unknown` only because nothing could have been found in it.
-    pub is_vacuous: bool,
+    /// For `unknown`: the kind of reason, if it is one that a caller acts on.
+    pub why_unknown: Option<WhyUnknown>,
     /// How much there was to judge: `{"keys": 8, "replicas": 3}`.
     pub evidence: Map<String, Json>,
     /// At most one violation per kind and key, at most [`MAX_VIOLATIONS`], worst first.
@@ -176,7 +184,7 @@ impl CheckResult {
         CheckResult {
             verdict: Verdict::Unknown,
             reason: Some(reason.into()),
-            is_vacuous: false,
+            why_unknown: None,
             evidence: Map::new(),
             violations: Vec::new(),
             violations_total: 0,
@@ -184,6 +192,10 @@ impl CheckResult {
             excused: 0,
             stats: Map::new(),
         }
+    }
+
+    pub(crate) fn given_up(reason: impl Into<String>) -> Self {
+        CheckResult { why_unknown: Some(WhyUnknown::GivenUp), ..Self::unknown(reason) }
     }
 
     /// What went wrong in all its violations of one kind. `reporters`: as for [`kinds::Kind::headline`].

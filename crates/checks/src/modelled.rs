@@ -26,7 +26,7 @@ pub fn of_run(
     by_key: bool,
 ) -> Result<CheckResult, Mistake> {
     let Some(calls) = as_recorded(run.history) else {
-        return Ok(CheckResult::unknown("the history has more events than can be checked (4,294,967,293)"));
+        return Ok(CheckResult::given_up("the history has more events than can be checked (4,294,967,293)"));
     };
     // The registered row knows operations by their names.
     let nameless = Registration::of(&LINEARIZABILITY);
@@ -56,8 +56,10 @@ fn judge(
     tell: impl FnOnce(PlainResult) -> CheckResult,
 ) -> Result<CheckResult, Mistake> {
     let judged = catch_panic(LINEARIZABILITY.name, || program::judge(calls, budget, model, by_key));
-    let (answer, diagram) =
-        judged.unwrap_or_else(|why| Ok((PlainResult::unknown(why), None))).map_err(Mistake)?;
+    let (answer, diagram) = match judged {
+        Ok(judged) => judged.map_err(Mistake)?,
+        Err(why) => return Ok(CheckResult::given_up(why)),
+    };
     let mut result = tell(answer);
     if let Some(violation) = result.violations.first_mut() {
         violation.diagram = diagram.map(|text| text.trim_end().to_owned().into());

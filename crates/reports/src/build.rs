@@ -189,7 +189,7 @@ fn check_row(run: &Run, (name, mode, result): Checked) -> CheckRow {
         mode,
         verdict: result.verdict,
         reason: result.reason,
-        is_vacuous: result.is_vacuous,
+        why_unknown: result.why_unknown,
         evidence: result.evidence,
         violations,
         violations_total: result.violations_total,

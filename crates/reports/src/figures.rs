@@ -355,7 +355,7 @@ mod tests {
             violations: Vec::new(),
             violations_total: 0,
             excused: 0,
-            is_vacuous: false,
+            why_unknown: None,
             stats: stats(json!({"failover": rows(count)})),
         };
         assert_eq!(many_failovers(&check(8), &Style::PLAIN), None);

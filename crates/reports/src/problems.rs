@@ -256,7 +256,7 @@ mod tests {
             violations_total: violations.len() as u64,
             violations,
             excused: 0,
-            is_vacuous: false,
+            why_unknown: None,
             stats: Default::default(),
         }
     }

@@ -282,7 +282,7 @@ mod tests {
                 violations: Vec::new(),
                 violations_total: u64::from(verdict == Verdict::Invalid),
                 excused: 0,
-                is_vacuous: false,
+                why_unknown: None,
                 stats: Default::default(),
             })
             .collect();

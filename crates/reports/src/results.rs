@@ -161,9 +161,9 @@ pub struct CheckRow {
     /// The reason, if the verdict is unknown.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub reason: Option<String>,
-    /// See [`checks::CheckResult::is_vacuous`].
+    /// See [`checks::CheckResult::why_unknown`].
     #[serde(skip)]
-    pub is_vacuous: bool,
+    pub why_unknown: Option<checks::WhyUnknown>,
     /// Counts of what it has judged.
     pub evidence: Map<String, Json>,
     /// The listed violations, worst first.
@@ -178,6 +178,11 @@ pub struct CheckRow {
 }
 
 impl CheckRow {
+    /// Whether it has found a violation that its mode forbids.
+    pub fn refutes(&self) -> bool {
+        self.mode.forbids_violations() && self.verdict == Verdict::Invalid
+    }
+
     /// `None` for a program of the user, whatever its name.
     pub fn check(&self) -> Option<&'static Check> {
         checks::find(&self.name).filter(|_| !self.is_own())
@@ -763,9 +768,8 @@ impl Results {
 
     pub fn failing_checks(&self) -> impl Iterator<Item = &CheckRow> {
         self.checks.iter().filter(|check| match check.mode {
-            CheckMode::Required | CheckMode::Optional => check.verdict == Verdict::Invalid,
             CheckMode::ExpectedToFail => check.verdict == Verdict::Valid,
-            CheckMode::Reported => false,
+            _ => check.refutes(),
         })
     }
 }

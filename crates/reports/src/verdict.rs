@@ -313,7 +313,7 @@ mod tests {
             violations: Vec::new(),
             violations_total: u64::from(verdict == Verdict::Invalid) * 2,
             excused: 0,
-            is_vacuous: false,
+            why_unknown: None,
             stats: Default::default(),
         }
     }

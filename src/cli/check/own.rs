@@ -107,7 +107,7 @@ fn recorded(row: &CheckRow) -> CheckResult {
     CheckResult {
         verdict: row.verdict,
         reason: row.reason.clone(),
-        is_vacuous: row.is_vacuous,
+        why_unknown: row.why_unknown,
         evidence: row.evidence.clone(),
         affected: only.map(|only| (only.kind, row.violations_total)).into_iter().collect(),
         violations,

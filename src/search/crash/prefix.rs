@@ -15,7 +15,7 @@ use super::life::{self, State};
 use super::state::{Judged, Verdict};
 use super::tester::{Stop, Tester};
 use crate::run::rig::Lived;
-use checks::Verdict as CheckVerdict;
+use checks::{Verdict as CheckVerdict, WhyUnknown};
 use histories::history::{History, Op, Value};
 use loads::{Effect, Load, Step};
 use reports::results::CheckRow;
@@ -81,16 +81,16 @@ impl Tester<'_> {
 
 /// The names of those `checks` that fail a history.
 fn refuting(checks: &[CheckRow]) -> impl Iterator<Item = String> {
-    let refutes =
-        |check: &&CheckRow| check.mode.forbids_violations() && check.verdict == CheckVerdict::Invalid;
-    checks.iter().filter(refutes).map(|check| check.name.clone())
+    checks.iter().filter(|check| check.refutes()).map(|check| check.name.clone())
 }
 
 /// Why a prefix that none of its `checks` refutes may still not fit.
 fn doubt(checks: &[CheckRow], refuters: &HashSet<String>) -> Option<String> {
     // The other built-in checks never give up: they are unknown if they have had too little to compare.
     let may_give_up = checks.iter().filter(|row| row.check().is_none_or(|check| check.plain.is_some()));
-    let mut silent = may_give_up.filter(|check| check.verdict == CheckVerdict::Unknown && !check.is_vacuous);
+    let mut silent = may_give_up.filter(|check| {
+        check.verdict == CheckVerdict::Unknown && check.why_unknown != Some(WhyUnknown::Vacuous)
+    });
     let CheckRow { name, reason, .. } = silent.find(|check| refuters.contains(&check.name))?;
     let reason = reason.as_deref().unwrap_or_default();
     Some(format!("no prefix of the writes is known to fit, and `{name}` gave no verdict on one: {reason}"))

@@ -11,7 +11,7 @@ use super::tester::{Stop, Tester};
 use super::transcript::Transcript;
 use crate::run::rig::{Lived, Restart, Sequel, Watch};
 use checks::evidence::Because;
-use checks::{CheckMode, Verdict as CheckVerdict};
+use checks::{CheckMode, Verdict as CheckVerdict, WhyUnknown};
 use histories::history::model::Agreement;
 use histories::history::{History, Phase};
 use reports::results::CheckRow;
@@ -72,7 +72,10 @@ impl Tester<'_> {
         if subject.workload.cluster.may_lose_tail {
             judged = self.find_prefix(judged, &lived, manner.stop)?;
         }
-        let Judged { state, transcript, history, mut recovered, .. } = judged;
+        let Judged { state, transcript, history, checks, mut recovered } = judged;
+        if let (Verdict::Passed(_), Some(why)) = (&recovered.verdict, given_up(&checks)) {
+            recovered.verdict = Verdict::Undecided(why);
+        }
         recovered.life = matches!(recovered.verdict, Verdict::Passed(_)).then(|| {
             Arc::new(Life::new((Origin::Recovery(state), lived), transcript, &history, &subject.workload))
         });
@@ -150,6 +153,14 @@ impl Tester<'_> {
         let recovered = Recovered { verdict, history: text, life: None, has_written, has_looked, has_waited };
         Ok(Judged { state, transcript, history, checks: results.checks, recovered })
     }
+}
+
+/// An early state may show a check too little, which is no reason for doubt. A check that gave up may have missed a violation.
+fn given_up(checks: &[CheckRow]) -> Option<String> {
+    let mut required = checks.iter().filter(|check| check.mode == CheckMode::Required);
+    let CheckRow { name, reason, .. } =
+        required.find(|check| check.why_unknown == Some(WhyUnknown::GivenUp))?;
+    Some(format!("`{name}` gave no verdict: {}", reason.as_deref().unwrap_or_default()))
 }
 
 impl Recovered {

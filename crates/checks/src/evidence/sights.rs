@@ -1,7 +1,7 @@
 //! What each check must see ([`Check::must_see`]).
 
 use super::{Because, Entry};
-use crate::{Check, CheckResult, Run, Sight, Verdict, plain};
+use crate::{Check, CheckResult, Run, Sight, Verdict, WhyUnknown, plain};
 use histories::history::{History, Op};
 
 /// `None`: the check judges only processes.
@@ -20,7 +20,8 @@ pub(super) fn entry(run: &Run, check: &Check) -> Option<Entry> {
 pub(crate) fn earned(run: &Run, check: &Check, result: CheckResult) -> CheckResult {
     match (result.verdict == Verdict::Valid).then(|| entry(run, check)?.open).flatten() {
         Some(reason) => {
-            CheckResult { verdict: Verdict::Unknown, reason: Some(reason), is_vacuous: true, ..result }
+            let why_unknown = Some(WhyUnknown::Vacuous);
+            CheckResult { verdict: Verdict::Unknown, reason: Some(reason), why_unknown, ..result }
         }
         None => result,
     }

@@ -3,7 +3,6 @@
 //! A read of no value shows that the key has none. A failed compare-and-set shows nothing, as the node may have refused it
 //! without comparing. The model that is taken for other tools' histories would ignore such reads.
 
-use crate::plain::CheckOptions;
 use histories::check::models::Model;
 use histories::history::calls::Calls;
 use histories::history::{Outcome, Value};
@@ -21,7 +20,7 @@ pub fn mark_failures(calls: &mut Calls) {
     failed.for_each(|call| call.output = error);
 }
 
-/// The options with which such marked calls are judged.
-pub fn options(calls: &Calls) -> CheckOptions {
-    CheckOptions { model: function(calls).map(|_| Model::EtcdCasRegister), ..CheckOptions::default() }
+/// The model with which such marked calls are judged. `None`: they have no compare-and-set.
+pub fn model(calls: &Calls) -> Option<Model> {
+    function(calls).map(|_| Model::EtcdCasRegister)
 }

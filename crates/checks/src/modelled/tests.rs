@@ -357,6 +357,7 @@ fn nothing_is_valid_without_a_look() {
         result.ok().filter(|result| result.verdict == Verdict::Unknown).unwrap().reason.unwrap()
     };
     let lazy = judged(&stale(), model(PLAIN, |state, _| vec![state.clone()]));
+    assert_eq!(lazy.as_ref().ok().unwrap().why_unknown, None);
     assert!(reason(lazy).starts_with("the model accepted each completed operation"));
     let unfinished =
         foreign(&["info", "fail"].map(|outcome| ("cas", "k", json!([1, 2]), outcome, json!([1, 2]))));
@@ -365,6 +366,7 @@ fn nothing_is_valid_without_a_look() {
     }
     let options = CheckOptions { budget: Budget::new(Duration::ZERO, 1 << 30), ..CheckOptions::default() };
     let late = of_operations(&stale(), &options, &mut model(PLAIN, register), true);
+    assert_eq!(late.as_ref().ok().unwrap().why_unknown, Some(crate::WhyUnknown::GivenUp));
     assert!(reason(late).contains("was used up"));
 }
 

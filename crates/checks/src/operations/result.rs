@@ -6,7 +6,7 @@ use crate::findings::proofs::node;
 use crate::models::Model;
 use crate::plain::{self, CheckOptions, PlainResult, PlainViolation, Registration};
 use crate::{
-    Cause, CheckResult, MAX_VIOLATIONS, ProofDetails, Run, Verdict, Violation, isolation, kinds,
+    Cause, CheckResult, MAX_VIOLATIONS, ProofDetails, Run, Verdict, Violation, WhyUnknown, isolation, kinds,
     linearizability,
 };
 use histories::history::calls::Calls;
@@ -16,20 +16,27 @@ use histories::history::{Op, Value};
 /// Judges a run with a plain check. Its violations name nodes and faults.
 pub fn of_run(plain: &Registration, run: &Run) -> CheckResult {
     let Some(calls) = run.calls() else {
-        return CheckResult::unknown("the history has more events than can be checked (4,294,967,293)");
+        return CheckResult::given_up("the history has more events than can be checked (4,294,967,293)");
     };
-    let mut result = match plain.check.judge(calls, &swaps::options(calls)) {
+    let mut result = match plain.check.judge(calls, &options(run, calls)) {
         Ok(answer) => check_result(answer, |proof| in_run(plain, &proof, calls, run)),
-        Err(why) => CheckResult::unknown(why),
+        Err(why) => CheckResult::given_up(why),
     };
     // A run is meant to test the system, so it does not pass because nothing could have been found.
     // Whoever asks for `own-writes` tests what reads return, which registers show although they hide the order of writes.
     let has_reads = run.history.asked.contains_key("own-writes");
     let is_blind = |reason: &str| !(has_reads && reason == isolation::UNORDERED_WRITES);
     if result.verdict == Verdict::Valid && result.reason.as_deref().is_some_and(is_blind) {
-        (result.verdict, result.is_vacuous) = (Verdict::Unknown, true);
+        (result.verdict, result.why_unknown) = (Verdict::Unknown, Some(WhyUnknown::Vacuous));
     }
     result
+}
+
+/// The operations of a set and of a counter have the same names, so a short history does not tell its model.
+fn options(run: &Run, calls: &Calls) -> CheckOptions {
+    let known = [(&loads::SET, Model::Set), (&loads::COUNTER, Model::Counter)];
+    let of_load = known.into_iter().find(|(load, _)| *load == run.load).map(|(_, model)| model);
+    CheckOptions { model: of_load.or_else(|| swaps::model(calls)), ..CheckOptions::default() }
 }
 
 /// The result for a history that has nothing but operations. Its violations have [`ProofDetails`].
@@ -73,6 +80,7 @@ pub(crate) fn check_result(
     tell: impl Fn(PlainViolation) -> Violation,
 ) -> CheckResult {
     let mut cycles = isolation::take_cycles(&mut answer);
+    let why_unknown = plain::take_given_up(&mut answer).then_some(WhyUnknown::GivenUp);
     let counted = plain::take_affected(&mut answer).into_iter();
     let affected = counted.filter_map(|(kind, count)| Some((kinds::of(&kind)?.name, count))).collect();
     let tell = |proof: PlainViolation| {
@@ -86,7 +94,7 @@ pub(crate) fn check_result(
     CheckResult {
         verdict: answer.verdict,
         reason: answer.reason,
-        is_vacuous: false,
+        why_unknown,
         evidence: answer.evidence,
         violations: answer.proofs.into_iter().take(MAX_VIOLATIONS).map(tell).collect(),
         violations_total: answer.total,
@@ -185,7 +193,7 @@ pub fn order_in_run(run: &Run, violation: &Violation) -> Vec<u64> {
     let Some(calls) = (violation.kind == "not-linearizable").then(|| run.calls()).flatten() else {
         return Vec::new();
     };
-    let mut options = swaps::options(calls);
+    let mut options = options(run, calls);
     options.model = options.model.or_else(|| Model::infer(calls).ok());
     order(calls, &options, violation)
 }

@@ -23,6 +23,7 @@ impl Answer {
     pub fn into_result(self, subject: Subject) -> CheckResult {
         let Answer { judged, violations, unknown } = self;
         let is_unanswered = matches!(subject, Subject::Operations(calls) if calls.calls.iter().all(|call| call.outcome != Outcome::Ok));
+        let has_given_up = unknown.is_some() && violations.is_empty();
         let (verdict, reason) = match unknown {
             _ if !violations.is_empty() => (Verdict::Invalid, None),
             Some(reason) => (Verdict::Unknown, Some(cut(&reason, MAX_TEXT))),
@@ -48,6 +49,7 @@ impl Answer {
         CheckResult {
             verdict,
             reason,
+            why_unknown: has_given_up.then_some(crate::WhyUnknown::GivenUp),
             evidence: counts([("checked_cases", judged)]),
             violations: listed(all.into_iter()),
             violations_total: violations.len() as u64,

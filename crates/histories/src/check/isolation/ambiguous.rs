@@ -34,7 +34,8 @@ impl Chooser<'_> {
         let suspect = open().find(|read| proof.ops.contains(&self.history.steps.get(read.step).txn));
         let Some(&read) = suspect.or_else(|| open().next()) else { return Ok(guessed) };
         if self.budget.is_over() || choices.len() >= MAX_CHOICES {
-            return Ok(PlainResult { evidence: guessed.evidence, ..PlainResult::unknown(GIVEN_UP) });
+            return Ok(PlainResult { evidence: guessed.evidence, ..PlainResult::unknown(GIVEN_UP) }
+                .given_up_if(true));
         }
         let other = self.with(choices, read.step, !read.is_likely_initial)?;
         if other.verdict != Verdict::Invalid {

@@ -131,6 +131,7 @@ impl<'a> Judge<'a> {
         let Judge { observed, options, .. } = &*self;
         let reads = observed.steps.all.iter().filter(|step| step.action.is_answer()).count();
         let committed = observed.committed.iter().filter(|committed| **committed).count();
+        let has_given_up = undecided.is_some();
         let (verdict, reason) = match undecided {
             _ if !proofs.is_empty() => (Verdict::Invalid, None),
             Some(why) => (Verdict::Unknown, Some(why)),
@@ -149,6 +150,7 @@ impl<'a> Judge<'a> {
             (!assumed.is_empty()).then(|| ("assumptions".to_owned(), json!(assumed))).into_iter().collect();
         stats.extend((!edges_by_kind.is_empty()).then(|| (EDGES.to_owned(), edges_by_kind.into())));
         PlainResult { verdict, reason, evidence, proofs, total, stats: with_affected(stats, affected) }
+            .given_up_if(has_given_up)
     }
 
     /// Why `valid` says little.

@@ -87,7 +87,7 @@ fn judge(calls: &Calls, options: &CheckOptions, notion: Criterion) -> Result<Pla
         )),
         false => undecided_reason(&accesses, &sessions),
     };
-    Ok(conclude(proofs, patterns.total, reason, evidence))
+    Ok(conclude(proofs, patterns.total, reason, evidence).given_up_if(patterns.given_up))
 }
 
 /// Builds the result; `undecided_reason` is the reason for `unknown` if there is no violation.

@@ -105,7 +105,7 @@ fn judge(calls: &Calls, question: &CheckOptions) -> Result<PlainResult, String> 
             Ok(invalid(answer, proof, &mut searcher))
         }
         SearchResult::GivenUp(why) => {
-            Ok(PlainResult { verdict: Verdict::Unknown, reason: Some(why), ..answer })
+            Ok(PlainResult { verdict: Verdict::Unknown, reason: Some(why), ..answer }.given_up_if(true))
         }
     }
 }

@@ -91,6 +91,7 @@ fn answer(calls: &Calls, model: Model, judgement: Judgement) -> PlainResult {
         total: judgement.keys_invalid as u64,
         stats: with_affected(Map::new(), [(KIND, judgement.keys_invalid as u64)]),
     }
+    .given_up_if(judgement.verdict == Verdict::Unknown)
 }
 
 fn proof(failure: Failure) -> PlainViolation {

@@ -88,5 +88,7 @@ fn judge(calls: &Calls, _: &CheckOptions) -> Result<PlainResult, String> {
         violations.unknown = Some("fewer than two ids were issued: nothing could have been found".into());
     }
     let evidence = counts([("keys", keys), ("ids", issued)]);
-    Ok(violations.into_result(evidence, counts([("duplicated", duplicated), ("most_times", most)])))
+    Ok(violations
+        .into_result(evidence, counts([("duplicated", duplicated), ("most_times", most)]))
+        .given_up_if(comparable))
 }

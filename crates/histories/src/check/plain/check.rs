@@ -70,6 +70,22 @@ impl PlainResult {
             stats: Map::new(),
         }
     }
+
+    /// Notes for [`take_given_up`] whether a search ended before its result. A violation counts all the same.
+    pub(crate) fn given_up_if(mut self, has_given_up: bool) -> Self {
+        if has_given_up && self.verdict == Verdict::Unknown {
+            self.stats.insert(GIVEN_UP.to_owned(), Json::Bool(true));
+        }
+        self
+    }
+}
+
+/// The member of [`PlainResult::stats`] that [`take_given_up`] reads. A new field would break programs that build a result.
+const GIVEN_UP: &str = "given_up";
+
+/// Takes out of a result whether it is `unknown` because the check gave up, and not because the history shows too little.
+pub fn take_given_up(result: &mut PlainResult) -> bool {
+    result.stats.remove(GIVEN_UP).is_some()
 }
 
 /// The member of [`PlainResult::stats`] with the count of each kind of violation, for which a [`PlainResult`] has no field.
@@ -122,7 +138,7 @@ impl PlainCheck {
 /// As [`PlainCheck::judge`].
 pub fn judge(check: &PlainCheck, calls: &Calls, options: &CheckOptions) -> Result<PlainResult, String> {
     catch_panic(check.name, || check.judge(calls, options))
-        .unwrap_or_else(|why| Ok(PlainResult::unknown(why)))
+        .unwrap_or_else(|why| Ok(PlainResult::unknown(why).given_up_if(true)))
 }
 
 /// Whether the call is `ok` and returned more than its arguments.

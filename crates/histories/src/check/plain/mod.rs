@@ -6,7 +6,8 @@ mod registration;
 mod registry;
 
 pub use check::{
-    CheckOptions, PlainCheck, PlainResult, PlainViolation, judge, observes, take_affected, with_affected,
+    CheckOptions, PlainCheck, PlainResult, PlainViolation, judge, observes, take_affected, take_given_up,
+    with_affected,
 };
 pub use registration::Registration;
 pub use registry::{PLAIN, REGISTRY, find, of_object, registration, without_model};

@@ -203,6 +203,30 @@ mod tests {
     }
 
     #[test]
+    fn a_check_that_gives_up_is_told_from_one_that_sees_too_little() {
+        let has_given_up = |name: &str, text: &str| {
+            let calls =
+                import::read_from(text.as_bytes(), "h.edn".as_ref(), import::Options::default()).unwrap();
+            let budget = crate::check::budget::Budget::new(std::time::Duration::MAX, 1 << 20);
+            let options = CheckOptions { budget, ..CheckOptions::default() };
+            let mut result = registration(name).unwrap().check.judge(&calls, &options).unwrap();
+            assert_eq!(result.verdict, crate::check::Verdict::Unknown, "{name}");
+            crate::check::plain::take_given_up(&mut result)
+        };
+        let concurrent = |f: &str, values: std::ops::Range<u32>| {
+            let event = |kind, value| format!("{{:process {value} :type :{kind} :f :{f} :value {value}}}\n");
+            ["invoke", "ok"].map(|kind| String::from_iter(values.clone().map(|it| event(kind, it)))).concat()
+        };
+        assert!(has_given_up(
+            "linearizability",
+            &(concurrent("enqueue", 0..14) + &concurrent("dequeue", 99..100))
+        ));
+        for (name, f) in [("sequential", "write"), ("regular", "write"), ("unique-ids", "generate")] {
+            assert!(!has_given_up(name, &concurrent(f, 1..2)), "{name}");
+        }
+    }
+
+    #[test]
     fn both_answers_are_blamed_for_a_value_that_may_be_returned_once() {
         assert_eq!(blamed("unique-ids", &[("generate", "nil", "7"), ("generate", "nil", "7")]), [0, 1]);
         let twice = [("enqueue", "1", "1"), ("dequeue", "nil", "1"), ("dequeue", "nil", "1")];

@@ -104,6 +104,7 @@ pub fn judge(
         effort = effort.saturating_mul(STEP_GROWTH);
     }
     evidence.extend((!left.is_empty()).then(|| ("keys_left".to_owned(), Json::from(left.len()))));
+    let has_given_up = reason.is_some();
     let (verdict, reason) = match reason {
         _ if violation.is_some() => (Verdict::Invalid, None),
         Some(why) => (Verdict::Unknown, Some(why)),
@@ -118,10 +119,8 @@ pub fn judge(
     };
     let (proof, diagram) = violation.unzip();
     let stats = with_affected(Map::new(), [(KIND, total)]);
-    Ok((
-        PlainResult { verdict, reason, evidence, proofs: proof.into_iter().collect(), total, stats },
-        diagram.flatten(),
-    ))
+    let result = PlainResult { verdict, reason, evidence, proofs: proof.into_iter().collect(), total, stats };
+    Ok((result.given_up_if(has_given_up), diagram.flatten()))
 }
 
 struct Judge<'a> {

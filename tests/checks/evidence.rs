@@ -121,6 +121,26 @@ fn what_was_acknowledged_is_read_after_the_last_kill() {
 }
 
 #[test]
+fn a_dequeue_that_finds_nothing_leaves_nothing_to_lose() {
+    let misses_a_read = |before: &[(u64, &str, &str, &str)]| {
+        let contract = json!({"nodes": NODES, "load": "queue", "reads_to_the_end": true}).to_string();
+        let mut build = Build { contract, ..history("disk") }.restart("A", 500, 600);
+        let after =
+            [(700, "enqueue", "k2", "8"), (1100, "dequeue", "k2", "8"), (1110, "dequeue", "k2", "null")];
+        for (ms, f, key, value) in before.iter().chain(&after) {
+            let head =
+                format!(r#""process":{ms},"f":"{f}","key":"{key}","node":"A","value":{value},"type":"#);
+            build = build.raw(*ms, &format!(r#"{head}"invoke""#)).raw(ms + 1, &format!(r#"{head}"ok""#));
+        }
+        let build = ended(build.event(1001, "phase", None, "\"settle\""), json!({}));
+        evidence::open(&results(&build, "linearizability").evidence)
+            .any(|(because, _)| because == Because::Loss)
+    };
+    assert!(!misses_a_read(&[(10, "dequeue", "k1", "null")]));
+    assert!(misses_a_read(&[(10, "enqueue", "k1", "7"), (20, "dequeue", "k1", "7")]));
+}
+
+#[test]
 fn a_read_tests_a_kill_only_if_it_had_to_show_the_older_value() {
     let then = |build: Build, value| {
         let reads = NODES.into_iter().zip([1100, 1110, 1120]);

@@ -1,5 +1,4 @@
 // A client program for harness: one request on each line of standard input, one answer on standard output.
-// Load all that you need before you read the input: from then on, that time counts against `client.timeout`.
 const http = require("node:http");
 const readline = require("node:readline");
 const { text } = require("node:stream/consumers");
@@ -7,9 +6,8 @@ const { text } = require("node:stream/consumers");
 // Put your driver here, with its retries off. This one asks the bundled store. Time out before `client.timeout` does.
 // It avoids `fetch`, whose first call loads a library and can take seconds on a busy machine.
 async function ask({ host, port }, method, path, body) {
-  const response = await new Promise((resolve, reject) => {
-    http.request({ host, port, method, path, signal: AbortSignal.timeout(1000) }, resolve).on("error", reject).end(body);
-  });
+  const request = http.request({ host, port, method, path, signal: AbortSignal.timeout(1000) });
+  const response = await new Promise((resolve, reject) => request.on("response", resolve).on("error", reject).end(body));
   return { status: response.statusCode, body: await text(response) };
 }
 

@@ -3,6 +3,7 @@
 import argparse
 import json
 import os
+import re
 import shlex
 import shutil
 import signal
@@ -42,15 +43,27 @@ class Run:
         return self.failed() or (self.store is Store.RIGHT and self.verdict != "valid")
 
 
+def reached_s(folder: Path) -> float:
+    """The time of the last event that the run has written, by its own clock."""
+    texts = (history.read_bytes() for history in folder.glob("results/*/*/history.jsonl"))
+    return max((int(ns) / 1e9 for text in texts for ns in re.findall(rb'"time":(\d+),', text)), default=0)
+
+
 def execute(binary: str, folder: Path, flags: list[str]) -> int | None:
     """The exit code of the harness, or None if it had to be ended."""
     command = [binary, "run", "workload.toml", "--json", "--quiet", "--results", "results", *flags]
     with open(folder / "results.json", "w") as out, open(folder / "stderr", "w") as err:
         child = subprocess.Popen(command, cwd=folder, stdin=subprocess.DEVNULL, stdout=out, stderr=err, start_new_session=True)
-    deadline = time.monotonic() + RUN_LIMIT_S
-    while time.monotonic() < deadline and not STOPPING.wait(0.1):
+    deadline, reached = time.monotonic() + RUN_LIMIT_S, 0.0
+    while not STOPPING.wait(0.1):
         if child.poll() is not None:
             return child.returncode
+        if time.monotonic() >= deadline:
+            # A simulation is as fast as its share of a CPU allows, so its limit is by its own clock, unless that stands still.
+            before, reached = reached, reached_s(folder)
+            if "--simulate" not in flags or not before < reached < RUN_LIMIT_S:
+                break
+            deadline += RUN_LIMIT_S
     child.terminate()
     try:
         child.wait(10)

@@ -191,7 +191,7 @@ fn judge_holders(calls: &Calls, _: &CheckOptions) -> Result<PlainResult, String>
         ("not_released", granted - released),
         ("taken_away", taken_away.len() as u64),
     ]);
-    Ok(violations.into_result(evidence, stats))
+    Ok(violations.into_result(evidence, stats).given_up_if(!taken_away.is_empty()))
 }
 
 /// A token, and the index of the call that has it.

@@ -71,7 +71,7 @@ impl PlainResult {
         }
     }
 
-    /// Notes for [`take_given_up`] whether a search ended before its result. A violation counts all the same.
+    /// Notes for [`take_given_up`] whether the check has left a possible violation undecided. A violation counts all the same.
     pub(crate) fn given_up_if(mut self, has_given_up: bool) -> Self {
         if has_given_up && self.verdict == Verdict::Unknown {
             self.stats.insert(GIVEN_UP.to_owned(), Json::Bool(true));

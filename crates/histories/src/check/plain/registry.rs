@@ -221,6 +221,9 @@ mod tests {
             "linearizability",
             &(concurrent("enqueue", 0..14) + &concurrent("dequeue", 99..100))
         ));
+        let both_hold = concurrent("acquire", 1..2) + &concurrent("acquire", 2..3);
+        assert!(!has_given_up("lock", &both_hold));
+        assert!(has_given_up("lock", &(both_hold + &concurrent("release", 1..2).replace(":ok", ":fail"))));
         for (name, f) in [("sequential", "write"), ("regular", "write"), ("unique-ids", "generate")] {
             assert!(!has_given_up(name, &concurrent(f, 1..2)), "{name}");
         }

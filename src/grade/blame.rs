@@ -342,9 +342,7 @@ fn of_check(name: &str, item: &RubricItem, results: &Results, own: Option<&OwnFa
 /// The check that has proved that no leader came in time, if the load never began for lack of one.
 fn never_elected(results: &Results) -> Option<&CheckRow> {
     let load = &results.load;
-    let proves = |row: &&CheckRow| {
-        row.verdict == Verdict::Invalid && row.mode.forbids_violations() && row.needs(Need::Roles)
-    };
+    let proves = |row: &&CheckRow| row.refutes() && row.needs(Need::Roles);
     results.checks.iter().find(proves).filter(|_| load.ok + load.fail + load.info == 0)
 }
 

@@ -55,7 +55,6 @@ impl DecodedRun<'_, '_> {
             // The check does not use what could not be decoded.
             return result;
         }
-        let why_unknown = Some(crate::WhyUnknown::GivenUp);
-        CheckResult { verdict: Verdict::Unknown, reason: Some((*why).to_owned()), why_unknown, ..result }
+        result.into_unknown(crate::WhyUnknown::GivenUp, *why)
     }
 }

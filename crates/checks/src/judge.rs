@@ -172,8 +172,7 @@ impl SessionView {
     fn confirm(&self, check: &Check, result: CheckResult) -> CheckResult {
         match self.refuted.iter().find(|(name, _)| *name == check.name) {
             Some((_, reason)) if result.verdict == Verdict::Valid => {
-                let why_unknown = Some(crate::WhyUnknown::GivenUp);
-                CheckResult { verdict: Verdict::Unknown, reason: Some(reason.clone()), why_unknown, ..result }
+                result.into_unknown(crate::WhyUnknown::GivenUp, reason)
             }
             _ => result,
         }

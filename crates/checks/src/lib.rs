@@ -153,7 +153,8 @@ impl ProofDetails {
 pub enum WhyUnknown {
     /// The history keeps the promise, but nothing could have been found in it.
     Vacuous,
-    /// The history may well prove a violation, but the check could not find out, as when it runs out of time or memory.
+    /// The history may well prove a violation, but the check could not find out: it ran out of time or memory, or it
+    /// does not know what the system promises.
     GivenUp,
 }
 
@@ -196,6 +197,11 @@ impl CheckResult {
 
     pub(crate) fn given_up(reason: impl Into<String>) -> Self {
         CheckResult { why_unknown: Some(WhyUnknown::GivenUp), ..Self::unknown(reason) }
+    }
+
+    /// Withdraws the verdict, and keeps the evidence.
+    pub(crate) fn into_unknown(self, why: WhyUnknown, reason: impl Into<String>) -> Self {
+        CheckResult { verdict: Verdict::Unknown, reason: Some(reason.into()), why_unknown: Some(why), ..self }
     }
 
     /// What went wrong in all its violations of one kind. `reporters`: as for [`kinds::Kind::headline`].

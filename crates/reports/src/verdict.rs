@@ -225,9 +225,7 @@ fn violated(checks: &[CheckRow]) -> Vec<String> {
     let problems = problems::group(checks).into_iter().filter(|problem| problem.mode.forbids_violations());
     let mut reasons: Vec<String> = problems.map(|problem| problem.title()).collect();
     // The summary of several runs has only verdicts.
-    let bare = checks.iter().filter(|check| {
-        check.mode.forbids_violations() && check.verdict == Verdict::Invalid && check.violations.is_empty()
-    });
+    let bare = checks.iter().filter(|check| check.refutes() && check.violations.is_empty());
     reasons.extend(bare.map(|check| format!("{} is violated", check.name)));
     reasons
 }

@@ -22,7 +22,6 @@ use crate::runner::host::HostWatch;
 use crate::runner::process::{self, RunEnd};
 use crate::runner::progress::Board;
 use crate::runner::{self, Capacity, Stop};
-use checks::Verdict;
 use config::built_in;
 use config::did_you_mean;
 use reports::progress::ProgressMode;
@@ -243,7 +242,7 @@ fn enter(row: &mut SelftestRow, case: &Case, seed: u64, results: &Result<Results
     };
     let is_at_limit = case.proofs.contains(&cases::AT_LIMIT)
         && results.failures.iter().any(|failure| failure.limit.is_some());
-    let invalid = results.checks.iter().filter(is_violated).map(|check| check.name.as_str());
+    let invalid = results.checks.iter().filter(|check| check.refutes()).map(|check| check.name.as_str());
     let invalid: Vec<_> = invalid.chain(is_at_limit.then_some(cases::AT_LIMIT.0)).collect();
     for name in &invalid {
         *row.checks.entry((*name).to_owned()).or_default() += 1;
@@ -269,13 +268,9 @@ fn enter(row: &mut SelftestRow, case: &Case, seed: u64, results: &Result<Results
         None => "BLAMED",
     };
     let worst = |check: &CheckRow| format!("{}: {}", check.name, worst_kind(check).unwrap_or("?"));
-    let invalid: Vec<_> = results.checks.iter().filter(is_violated).map(worst).collect();
+    let invalid: Vec<_> = results.checks.iter().filter(|check| check.refutes()).map(worst).collect();
     let (code, folder) = (results.exit_code, results.folder.as_deref().unwrap_or("?"));
     format!("{what} (exit {code}, invalid: [{}]), see {folder}", invalid.join(", "))
-}
-
-fn is_violated(check: &&CheckRow) -> bool {
-    check.mode.forbids_violations() && check.verdict == Verdict::Invalid
 }
 
 /// Whether a cause names the bug's mechanism, or none is expected to.
@@ -296,7 +291,7 @@ fn is_found((name, kinds): &Proof, results: &Results) -> bool {
     results
         .checks
         .iter()
-        .filter(is_violated)
+        .filter(|check| check.refutes())
         .any(|check| check.name == *name && worst_kind(check).is_some_and(|kind| kinds.contains(&kind)))
 }
 

@@ -19,10 +19,7 @@ pub(super) fn entry(run: &Run, check: &Check) -> Option<Entry> {
 /// Turns a `valid` of `check` into `unknown` while its entry is open.
 pub(crate) fn earned(run: &Run, check: &Check, result: CheckResult) -> CheckResult {
     match (result.verdict == Verdict::Valid).then(|| entry(run, check)?.open).flatten() {
-        Some(reason) => {
-            let why_unknown = Some(WhyUnknown::Vacuous);
-            CheckResult { verdict: Verdict::Unknown, reason: Some(reason), why_unknown, ..result }
-        }
+        Some(reason) => result.into_unknown(WhyUnknown::Vacuous, reason),
         None => result,
     }
 }

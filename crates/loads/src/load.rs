@@ -9,7 +9,7 @@ use crate::custom::declaration::Declaration;
 use crate::custom::drawer::Drawer;
 use crate::generator::{CatchUp, Generator, Invoke, Settings, WritesAndReads};
 use crate::inputs::Inputs;
-use crate::op::{OpSpec, Shape};
+use crate::op::{Effect, OpSpec, Shape};
 
 /// Stands for every operation that is not of a load.
 pub(crate) static OTHER: OpSpec = OpSpec { output: Shape::Nothing, may_fail: true, ..OpSpec::reading("") };
@@ -171,6 +171,13 @@ impl Load {
         // The events of a watched register say nothing about its reads.
         let delivered = history.deliveries.first().filter(|_| self.has_messages()).map(|it| it.index);
         delivered.or_else(|| history.ops.iter().find(|op| self.may_show_change(op)).map(|op| op.index))
+    }
+
+    /// Whether `op` changes what a node holds, if it takes effect. A dequeue that has found nothing does not.
+    pub fn is_change(&self, op: &Op) -> bool {
+        let spec = self.spec(&op.f);
+        let took_nothing = spec.effect == Effect::Takes && op.is_ok() && op.output().is_nil();
+        op.is_load() && spec.changes(op.input()) && !took_nothing
     }
 
     /// Whether a node that has kept nothing would answer `op` in the same way.

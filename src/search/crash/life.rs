@@ -12,8 +12,8 @@ use super::places::Call;
 use super::transcript::Transcript;
 use crate::run::rig::Lived;
 use clients::load::Plan;
-use histories::history::{History, Op, Phase};
-use loads::{Load, RunRecord};
+use histories::history::{History, Phase};
+use loads::RunRecord;
 use workload::Workload;
 
 /// When a crash comes, or which sort of lifetime is tried.
@@ -101,11 +101,6 @@ pub fn read(text: &str) -> Result<RunRecord, String> {
     RunRecord::read_from(text.as_bytes(), "history.jsonl".as_ref(), None).map_err(|error| error.to_string())
 }
 
-/// Whether `op` can change what the node holds.
-pub fn changes(load: &Load, op: &Op) -> bool {
-    op.is_load() && load.spec(&op.f).changes(op.input())
-}
-
 impl Life {
     /// Puts the lines of `lived` after those of its origin.
     pub fn transcript(origin: &Origin, lived: &Lived) -> (Transcript, Instant) {
@@ -135,7 +130,7 @@ impl Life {
             // These reads have been judged. They may have shown a write that was never acknowledged, and is only in the cache.
             let reads = killed.time()..history.phase_began_ns(Phase::Done).unwrap_or(u64::MAX);
             if !history.ops.iter().any(|op| {
-                op.invoked_ns > reads.start && op.invoked_ns < reads.end && changes(workload.load.kind, op)
+                op.invoked_ns > reads.start && op.invoked_ns < reads.end && workload.load.kind.is_change(op)
             }) {
                 transcript = transcript.without_operations(reads);
             }

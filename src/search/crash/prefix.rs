@@ -11,7 +11,7 @@ use std::collections::HashSet;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use super::life::{self, State};
+use super::life::State;
 use super::state::{Judged, Verdict};
 use super::tester::{Stop, Tester};
 use crate::run::rig::Lived;
@@ -33,7 +33,7 @@ impl Tester<'_> {
         let (ops, load) = (&whole.history.ops, self.common.subject.workload.load.kind);
         let latest_ns = latest_shown(&whole.history, load, crash_ns);
         // The first change stays, as its unknown outcome already allows the empty prefix.
-        let changed_ns = ops.iter().find(|op| life::changes(load, op)).map_or(u64::MAX, |op| op.invoked_ns);
+        let changed_ns = ops.iter().find(|op| load.is_change(op)).map_or(u64::MAX, |op| op.invoked_ns);
         let times = whole.state.life.main_ns..=crash_ns;
         let ends = ops.iter().map(Op::end_ns).filter(|end_ns| *end_ns > changed_ns && times.contains(end_ns));
         let mut cuts: Vec<u64> = ends.map(|end_ns| end_ns.saturating_sub(1)).collect();
@@ -42,7 +42,7 @@ impl Tester<'_> {
         });
         let is_empty = |op: &Op| match op.invoked_ns > crash_ns {
             true => load.shows_nothing(op),
-            false => !(op.is_ok() && life::changes(load, op)),
+            false => !(op.is_ok() && load.is_change(op)),
         };
         let (mut refuters, mut undecided) = (HashSet::from_iter(refuting(&whole.checks)), None);
         for cut_ns in cuts {
@@ -86,10 +86,10 @@ fn refuting(checks: &[CheckRow]) -> impl Iterator<Item = String> {
 
 /// Why a prefix that none of its `checks` refutes may still not fit.
 fn doubt(checks: &[CheckRow], refuters: &HashSet<String>) -> Option<String> {
-    // The other built-in checks never give up: they are unknown if they have had too little to compare.
-    let may_give_up = checks.iter().filter(|row| row.check().is_none_or(|check| check.plain.is_some()));
-    let mut silent = may_give_up.filter(|check| {
-        check.verdict == CheckVerdict::Unknown && check.why_unknown != Some(WhyUnknown::Vacuous)
+    let mut silent = checks.iter().filter(|row| match row.why_unknown {
+        Some(why) => why == WhyUnknown::GivenUp,
+        // The other built-in checks are then unknown because they have had too little to compare.
+        None => row.verdict == CheckVerdict::Unknown && row.check().is_none_or(|check| check.plain.is_some()),
     });
     let CheckRow { name, reason, .. } = silent.find(|check| refuters.contains(&check.name))?;
     let reason = reason.as_deref().unwrap_or_default();
@@ -130,5 +130,29 @@ fn latest_shown(history: &History, load: &Load, crash_ns: u64) -> Option<u64> {
         };
         spec.effect != Effect::Increases && written.iter().any(|it| shown.contains(it))
     };
-    before.into_iter().filter(|op| life::changes(load, op)).rfind(is_shown).map(|op| op.invoked_ns)
+    before.into_iter().filter(|op| load.is_change(op)).rfind(is_shown).map(|op| op.invoked_ns)
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    #[test]
+    fn a_prefix_is_in_doubt_if_any_check_that_refuted_another_gives_up() {
+        for check in checks::CHECKS.iter() {
+            let is_doubted = |why, refuter: &str| {
+                let row = json!({
+                    "name": check.name, "built_in": true, "mode": "optional", "verdict": "unknown",
+                    "evidence": {}, "violations": [], "excused": 0,
+                });
+                let row = CheckRow { why_unknown: Some(why), ..serde_json::from_value(row).unwrap() };
+                doubt(&[row], &HashSet::from([refuter.to_owned()])).is_some()
+            };
+            assert!(is_doubted(WhyUnknown::GivenUp, check.name), "{}", check.name);
+            assert!(!is_doubted(WhyUnknown::Vacuous, check.name), "{}", check.name);
+            assert!(!is_doubted(WhyUnknown::GivenUp, "another"), "{}", check.name);
+        }
+    }
 }

@@ -85,8 +85,9 @@ impl Case<'_> {
     fn requests(self, history: &History, load: &Load) -> Vec<Op> {
         let is_later = |op: &Op| op.invoked_ns > self.state.time() && op.is_load();
         let mut asked: Vec<Op> = self.proof(history).into_iter().filter(is_later).collect();
-        // What a change returns depends on those before it.
-        if asked.is_empty() || asked.iter().any(|op| life::changes(load, op)) {
+        // What a change returns depends on those before it, even if it is a dequeue that found nothing.
+        let asks_for_change = |op: &Op| load.spec(&op.f).changes(op.input());
+        if asked.is_empty() || asked.iter().any(asks_for_change) {
             let (earlier, later): (Vec<&Op>, Vec<&Op>) =
                 history.ops.iter().partition(|op| op.invoked_ns <= self.state.time());
             asked = as_reads(&later, &earlier.iter().filter_map(|op| op.key.clone()).collect());
@@ -94,7 +95,7 @@ impl Case<'_> {
         }
         let mut seen = HashSet::new();
         asked.retain(|op| {
-            life::changes(load, op) || seen.insert((Arc::clone(&op.f), op.key.clone(), op.input().clone()))
+            asks_for_change(op) || seen.insert((Arc::clone(&op.f), op.key.clone(), op.input().clone()))
         });
         asked
     }

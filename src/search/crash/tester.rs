@@ -92,7 +92,7 @@ impl<'a> Tester<'a> {
                 "the node fails without any crash, as `harness run` shows ({kind}): {story}"
             ));
         }
-        let changes = record.history.ops.iter().filter(|op| life::changes(record.load, op));
+        let changes = record.history.ops.iter().filter(|op| record.load.is_change(op));
         match (changes.clone().any(|op| op.is_ok()), changes.filter_map(|op| op.error.as_deref()).next()) {
             (true, _) => Ok(()),
             (false, Some(error)) => {

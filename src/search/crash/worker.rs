@@ -106,7 +106,7 @@ impl Worker<'_> {
             Some(_) => state.printed().len(),
             None => {
                 let record = life::read(&state.before().text())?;
-                record.history.ops.iter().filter(|op| op.is_ok() && life::changes(record.load, op)).count()
+                record.history.ops.iter().filter(|op| op.is_ok() && record.load.is_change(op)).count()
             }
         };
         if self.search.progress().frontier.is_new(files, acknowledged) {

@@ -14,10 +14,8 @@ pub(super) fn demanded(run: &Run) -> Option<CheckMode> {
 
 /// The keys that `op` is about, also in the steps of a transaction. `None` stands for all that a node holds.
 pub(super) fn keys(run: &Run, op: &Op, only_changed: bool) -> Vec<Option<Arc<str>>> {
-    let spec = run.load.spec(&op.f);
-    let took_nothing = || spec.effect == loads::Effect::Takes && op.is_ok() && op.output().is_nil();
-    match spec.steps(op.input()) {
-        _ if only_changed && (!spec.mutates() || took_nothing()) => Vec::new(),
+    match run.load.spec(&op.f).steps(op.input()) {
+        _ if only_changed && !run.load.is_change(op) => Vec::new(),
         steps if steps.is_empty() => vec![op.key.clone()],
         steps => steps.into_iter().filter(|it| it.writes() || !only_changed).map(|it| Some(it.key)).collect(),
     }

@@ -26,6 +26,8 @@ from plan import Plan, toml
 VERDICTS = {0: "valid", 1: "invalid", 3: "unknown", 4: "unknown"}
 COLUMNS = ("valid", "unknown", "invalid", "broken")
 RUN_LIMIT_S = 180
+# The most that a simulation gets, even if its clock still creeps on.
+SIMULATION_LIMIT_S = 3 * RUN_LIMIT_S
 STOPPING = threading.Event()
 
 
@@ -54,16 +56,16 @@ def execute(binary: str, folder: Path, flags: list[str]) -> int | None:
     command = [binary, "run", "workload.toml", "--json", "--quiet", "--results", "results", *flags]
     with open(folder / "results.json", "w") as out, open(folder / "stderr", "w") as err:
         child = subprocess.Popen(command, cwd=folder, stdin=subprocess.DEVNULL, stdout=out, stderr=err, start_new_session=True)
-    deadline, reached = time.monotonic() + RUN_LIMIT_S, 0.0
+    began, limit_s, reached = time.monotonic(), RUN_LIMIT_S, 0.0
     while not STOPPING.wait(0.1):
         if child.poll() is not None:
             return child.returncode
-        if time.monotonic() >= deadline:
+        if time.monotonic() - began >= limit_s:
             # A simulation is as fast as its share of a CPU allows, so its limit is by its own clock, unless that stands still.
             before, reached = reached, reached_s(folder)
-            if "--simulate" not in flags or not before < reached < RUN_LIMIT_S:
+            if "--simulate" not in flags or not before < reached < RUN_LIMIT_S or limit_s >= SIMULATION_LIMIT_S:
                 break
-            deadline += RUN_LIMIT_S
+            limit_s += RUN_LIMIT_S
     child.terminate()
     try:
         child.wait(10)
@@ -86,7 +88,7 @@ def perform(binary: str, seed: int, root: Path, keep: bool, simulate: bool) -> R
     tracebacks = [log for log in plan.folder.glob("results/*/*/*/*.log") if b"Traceback" in log.read_bytes()]
     store = classify(plan, results.get("load", {}).get("info", 0))
     if code is None:
-        run = Run(plan, store, "broken", [f"The run did not end within {RUN_LIMIT_S} s."])
+        run = Run(plan, store, "broken", ["The run did not end in time."])
     elif code not in VERDICTS or VERDICTS[code] != results.get("verdict") or "panicked at" in stderr:
         run = Run(plan, store, "broken", [f"The harness ended with {code}: {stderr[-2000:]}"])
     elif tracebacks:

@@ -104,31 +104,34 @@ fn judge(text: &[u8], seed: u64) -> bool {
             true
         }
         Err(errors) => {
-            judge_errors(&errors, text);
+            judge_errors(&errors);
             false
         }
     }
 }
 
-/// Each error has a title and a location in `text`.
-fn judge_errors(errors: &Problems, text: &str) {
+/// Each error has a title and a location, which may be in an included file.
+fn judge_errors(errors: &Problems) {
     assert!(!errors.list.is_empty(), "refused without a reason");
     for problem in &errors.list {
         assert!(!problem.title.is_empty(), "a mistake without a name");
         // A missing item has no location.
         let absent = problem.title.starts_with("the workload has no ");
         assert!(problem.at.is_some() || absent, "no place: {}", problem.title);
-        assert!(problem.at.as_ref().is_none_or(|at| at.range.end <= text.len()), "{errors}");
+        assert!(
+            problem.at.as_ref().is_none_or(|at| at.range.end <= errors.source.of(at).text.len()),
+            "{errors}"
+        );
     }
     let shown = errors.render(false);
-    let placed = errors.list.iter().take(20).filter(|problem| problem.at.is_some()).count();
-    let lines = shown.lines().filter(|line| {
-        let place = line.trim_start().strip_prefix("--> fuzz.toml:").and_then(|place| place.split_once(':'));
-        place.is_some_and(|(line, column)| {
-            line.parse().is_ok_and(|line: u32| line > 0) && column.parse::<u32>().is_ok()
-        })
+    let placed = errors.list.iter().take(20).filter_map(|problem| problem.at.as_ref());
+    let files: Vec<&str> = placed.map(|at| errors.source.of(at).name.as_str()).collect();
+    let named = shown.lines().filter_map(|line| {
+        let (place, column) = line.trim_start().strip_prefix("--> ")?.rsplit_once(':')?;
+        let (file, line) = place.rsplit_once(':')?;
+        (line.parse().is_ok_and(|line: u32| line > 0) && column.parse::<u32>().is_ok()).then_some(file)
     });
-    assert_eq!(lines.count(), placed, "each mistake has its line:\n{shown}");
+    assert_eq!(Vec::from_iter(named), files, "each mistake has its line:\n{shown}");
     assert!(!errors.render(true).is_empty());
     assert!(errors.lines().lines().count() >= errors.list.len());
 }
@@ -142,7 +145,7 @@ fn judge_protocol(text: &[u8], _: u64) -> bool {
             true
         }
         Err(errors) => {
-            judge_errors(&errors, text);
+            judge_errors(&errors);
             false
         }
     }
@@ -155,6 +158,14 @@ fn samples(files: &[PathBuf]) -> Vec<Vec<u8>> {
 #[test]
 fn nothing_in_a_file_panics_or_hangs() {
     fuzz(samples(&shipped()), PIECES, INPUTS, judge);
+}
+
+#[test]
+fn a_mistake_in_an_included_file_has_its_location_there() {
+    let text = "include = ['parts/lab2']\nvars = { node = ' }}' }\n[checks]\nconvergence = 'required'";
+    let errors = Workload::parse(text, Path::new("fuzz.toml"), &Overrides::default()).err().unwrap();
+    assert!(errors.render(false).contains("--> parts/lab2:"), "{errors}");
+    judge_errors(&errors);
 }
 
 #[test]

@@ -174,6 +174,22 @@ fn a_state_that_alternates_has_not_settled() {
     assert!(results["why"].to_string().contains("but did not stay so"), "{}", results["why"]);
 }
 
+/// Of large states, a look that follows another at once is not recorded. Here those are the ones in which the nodes differ.
+#[test]
+#[ignore = "slow tier: needs python3"]
+fn the_wait_ends_if_only_unrecorded_looks_differ() {
+    let spec = Spec {
+        node: python("hostile/stale_by_turns.py"),
+        load: "rate = 20\nduration = \"2s\"\nkeys = 4\nvalue-size = \"8KiB\"",
+        settle: "1s",
+        checks: "convergence = \"required\"",
+        ..Spec::new("large-turns")
+    };
+    let (_lab, ended) = spec.run();
+    let results = ended.expect_code(1).json();
+    assert_eq!(check(&results, "convergence")["violations"][0]["kind"], "diverged", "{results:#}");
+}
+
 #[test]
 #[ignore = "slow tier: needs python3"]
 fn a_write_of_unknown_outcome_may_land_later_than_after() {

@@ -23,7 +23,7 @@ const CONFIRM: Duration = Duration::from_millis(20);
 const PAUSE_SHARE: u32 = 20;
 /// The longest pause.
 const LONGEST_POLL: Duration = Duration::from_secs(5);
-/// Polls add at most this many bytes per second to the history, apart from the last one.
+/// Polls add at most this many bytes per second to the history, apart from those that end the wait.
 const MAX_RECORDED_RATE: f64 = 5e5;
 /// A pause is extended up to this to keep to that rate. If that is not enough, polls in between are not recorded.
 const LONGEST_RATE_PAUSE: Duration = Duration::from_secs(1);
@@ -73,13 +73,13 @@ impl<'a, C: Fn() -> bool> SettleWait<'a, C> {
         let mut final_look = self.settle.after.map(|after| FinalLook::new(after, &nodes));
         let mut sent = PassedOn::default();
         let damaged = self.shared.machines.damaged();
-        let mut record_from = Duration::ZERO;
+        let (mut record_from, mut is_ending) = (Duration::ZERO, false);
         self.shared.traffic.restart();
         self.rest().await?;
         let mut streak = Streak::default();
         loop {
             let (asked, recorded) = (began.elapsed(), self.shared.recorder.written().bytes);
-            let is_recorded = asked >= record_from;
+            let is_recorded = is_ending || asked >= record_from;
             let mut seen = look(is_recorded).await;
             // A node that refuses to run with a damaged file will never answer, so the others agree without it.
             let refuses = |node: &&String| self.nodes.contains(node) && !self.shared.cluster.is_started(node);
@@ -125,7 +125,8 @@ impl<'a, C: Fn() -> bool> SettleWait<'a, C> {
             };
             if let Some(how) = how {
                 if !is_recorded {
-                    record_from = Duration::ZERO;
+                    // One recorded look may not be enough: a node that is stale by turns could agree in just that one, for ever.
+                    is_ending = true;
                     continue;
                 }
                 self.streak.iter().for_each(|kept| kept.set(streak));
@@ -151,6 +152,7 @@ impl<'a, C: Fn() -> bool> SettleWait<'a, C> {
             if (self.cut_short)() {
                 return None;
             }
+            is_ending = false;
             let Observation { silent, missing, .. } = seen;
             let (timer, starved) = (settle_timer.timer(now), settle_timer.is_starved(now));
             let (ends_in, at_most) = settle_timer.left(now);

@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
-# hostile: every other state that it shows has the first value of each key.
-from base import Node, arguments
+# hostile: every other state that A shows has the first value of each key.
+from base import Handler, Node, arguments
 
 
 class StaleByTurns(Node):
@@ -14,7 +14,15 @@ class StaleByTurns(Node):
 
     def status(self):
         self.turn += 1
-        return super().status() | ({"store": dict(self.first)} if self.turn % 2 else {})
+        return super().status() | ({"store": dict(self.first)} if self.args.id == "A" and self.turn % 2 else {})
 
 
-StaleByTurns(arguments()).serve()
+class OnlyClientsTakeTurns(Handler):
+    def do_GET(self):
+        if self.headers.get("User-Agent", "").startswith("Python-urllib"):
+            self.reply(200, {"store": {}})
+        else:
+            super().do_GET()
+
+
+StaleByTurns(arguments()).serve(OnlyClientsTakeTurns)

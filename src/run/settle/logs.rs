@@ -28,6 +28,10 @@ pub(super) async fn settle(
         .until(POLL, async |is_recorded| {
             let mut look = Observation::default();
             for read in reads {
+                if (waiting.cut_short)() {
+                    look.missing += 1;
+                    break;
+                }
                 let topic = &read.key;
                 let answers = join_all(probers.iter_mut().map(|prober| prober.poll(read, is_recorded))).await;
                 let shown: Vec<&[Entry]> =

@@ -118,12 +118,10 @@ impl<'a, C: Fn() -> bool> SettleWait<'a, C> {
             }
             let how = match &mut final_look {
                 None => settle_timer.judge(seen, now, &nodes),
-                // A look that was cut short has not seen everything.
-                Some(last) => last
-                    .judge(seen, now, &nodes)
-                    .filter(|how| *how == Agreement::Agreed || !(self.cut_short)()),
+                Some(last) => last.judge(seen, now, &nodes),
             };
-            if let Some(how) = how {
+            // A look that was cut short has not seen everything.
+            if let Some(how) = how.filter(|how| *how == Agreement::Agreed || !(self.cut_short)()) {
                 if !is_recorded {
                     // One recorded look may not be enough: a node that is stale by turns could agree in just that one, for ever.
                     is_ending = true;

@@ -18,6 +18,8 @@ class StaleByTurns(Node):
 
 
 class OnlyClientsTakeTurns(Handler):
+    """Peers ask for the state too, which would shift the turns that the harness sees. Without faults they need none."""
+
     def do_GET(self):
         if self.headers.get("User-Agent", "").startswith("Python-urllib"):
             self.reply(200, {"store": {}})

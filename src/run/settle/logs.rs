@@ -27,6 +27,7 @@ pub(super) async fn settle(
     waiting
         .until(POLL, async |is_recorded| {
             let mut look = Observation::default();
+            // A silent node is still asked for each topic, or the checks would take its earlier log of that topic for the final one.
             for read in reads {
                 if (waiting.cut_short)() {
                     look.missing += 1;

@@ -14,11 +14,11 @@ pub(super) fn demanded(run: &Run) -> Option<CheckMode> {
 
 /// The keys that `op` is about, also in the steps of a transaction. `None` stands for all that a node holds.
 pub(super) fn keys(run: &Run, op: &Op, only_changed: bool) -> Vec<Option<Arc<str>>> {
-    match run.load.spec(&op.f).steps(op.input()) {
-        _ if only_changed && !run.load.is_change(op) => Vec::new(),
-        steps if steps.is_empty() => vec![op.key.clone()],
-        steps => steps.into_iter().filter(|it| it.writes() || !only_changed).map(|it| Some(it.key)).collect(),
+    let steps = run.load.spec(&op.f).steps(op.input());
+    if steps.is_empty() && (!only_changed || run.load.is_change(op)) {
+        return vec![op.key.clone()];
     }
+    steps.into_iter().filter(|it| it.writes() || !only_changed).map(|it| Some(it.key)).collect()
 }
 
 /// The commonest error of the `failed` operations, and what their nodes logged meanwhile, in parentheses after a space.

@@ -17,12 +17,15 @@ pub(super) fn of(run: &Run, node: &str, loss: &Fault) -> Option<Violation> {
     let healed_ns = history.phase_began_ns(Phase::Heal)?;
     let must_succeed = |op: &&Op| !op.is_load() || !run.load.spec(&op.f).may_fail;
     let (before, after) = history.ops.split_at(history.ops.partition_point(|op| op.invoked_ns < healed_ns));
-    let changes = |op: &Op| op.is_load() && run.load.spec(&op.f).changes(op.input());
-    let (writes, reads): (Vec<&Op>, Vec<&Op>) = after.iter().filter(must_succeed).partition(|op| changes(op));
+    let asks_for_change = |op: &Op| op.is_load() && run.load.spec(&op.f).changes(op.input());
+    let (writes, reads): (Vec<&Op>, Vec<&Op>) =
+        after.iter().filter(must_succeed).partition(|op| asks_for_change(op));
 
     // A node may fail on a key that it does not have.
     let acknowledged = |read: &Op| {
-        before.iter().rfind(|op| op.is_ok() && changes(op) && (read.key.is_none() || op.key == read.key))
+        before
+            .iter()
+            .rfind(|op| op.is_ok() && run.load.is_change(op) && (read.key.is_none() || op.key == read.key))
     };
     let last_reads: BTreeMap<_, &Op> = reads.into_iter().map(|op| ((&op.f, &op.key), op)).collect();
     let is_refused = |op: &&Op| !op.is_ok();

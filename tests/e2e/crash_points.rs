@@ -470,6 +470,19 @@ cases!(nothing_is_searched {
 });
 
 #[test]
+fn an_empty_dequeue_is_no_acknowledged_write() {
+    let each = r#"case $f in
+        enqueue) say '"type":"fail","error":"it is full"'; continue ;;
+        dequeue) say '"type":"ok","value":null'; continue ;;
+    esac"#;
+    let lab = programs::lab(":", each);
+    let workload = WORKLOAD.replace("\"set\"", "\"queue\"").replace("set =", "queue =");
+    fs::write(lab.file(), workload.replace("add = 1", "enqueue = 1, dequeue = 1")).unwrap();
+    let ended = crash(&lab, &["--set=load.duration=500ms"]);
+    assert!(ended.expect_code(4).stderr.contains("acknowledged no write"), "{}", ended.stderr);
+}
+
+#[test]
 #[ignore = "slow tier: takes several whole runs"]
 fn a_node_of_a_cluster_crashes_in_whole_runs() {
     let lab = Lab::new("cluster");

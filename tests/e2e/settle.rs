@@ -185,9 +185,13 @@ fn the_wait_ends_if_only_unrecorded_looks_differ() {
         checks: "convergence = \"required\"",
         ..Spec::new("large-turns")
     };
-    let (_lab, ended) = spec.run();
+    let (lab, ended) = spec.run();
     let results = ended.expect_code(1).json();
     assert_eq!(check(&results, "convergence")["violations"][0]["kind"], "diverged", "{results:#}");
+    // Each relapse takes two looks.
+    let (history, observed) = reader::read_observed(&lab.history()).unwrap();
+    let recorded = history.ops.iter().filter(|op| op.snapshot.is_some() && op.node.as_deref() == Some("A"));
+    assert!(recorded.count() < 2 * observed.ending.unwrap().relapses as usize, "every look was recorded");
 }
 
 #[test]

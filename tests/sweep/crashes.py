@@ -21,6 +21,7 @@ LOADS = {
     "counter": ("mix = { add = 4, read = 1 }", "counter"),
     "queue": ("mix = { enqueue = 4, dequeue = 1 }", "queue"),
     "txn": ("", "strict-serializable"),
+    "lock": ("mix = { acquire = 1 }", "lock"),
 }
 # Each flaw has what a search needs in order to find it.
 FLAWS: dict[str, dict[str, object]] = {
@@ -33,22 +34,27 @@ FLAWS: dict[str, dict[str, object]] = {
     "refuses-torn": {"load": "register", "model": "posix"},
     "skips-gaps": {"contract": "prefix", "load": "register", "model": "posix"},
 }
-# It objects to nothing, and has nothing to judge in early states. Neither may change what the other check decides.
-CHECKER = """echo '{"violations":[],"judged":'$(grep '"main"' | grep -c '"ok"')'}'"""
+CHECKERS = {
+    # It has nothing to judge in early states, which must not change what the other check decides.
+    "agrees": """echo '{"violations":[],"judged":'$(grep '"main"' | grep -c '"ok"')'}'""",
+    # With it no search may pass, and each flaw must still be found.
+    "gives-up": """cat >/dev/null; echo '{"violations":[],"judged":1,"unknown":"It gave up."}'""",
+}
 
 
 def perform(binary: str, seed: int) -> bool:
     draw = random.Random(seed)
     flaw = draw.choice(list(FLAWS)) if seed % 2 else "none"
     plan: dict[str, object] = {
-        "load": draw.choice(list(LOADS)),
+        # Nothing reads a lock, so it cannot show what a flaw has lost.
+        "load": draw.choice([load for load in LOADS if load != "lock" or flaw == "none"]),
         "contract": draw.choice(["synced", "synced", "prefix"]),
         "model": draw.choice(["ext4", "posix"]),
         "errors": draw.random() < 0.3,
         "server": draw.random() < 0.3,
         "clients": draw.choice([1, 1, 3]),
         "sync-setup": draw.random() < 0.3,
-        "checker": draw.random() < 0.3,
+        "checker": draw.choices([None, *CHECKERS], [7, 2, 1])[0],
         "linearizability": draw.random() < 0.3,
         **FLAWS.get(flaw, {}),
     }
@@ -85,13 +91,15 @@ def perform(binary: str, seed: int) -> bool:
         workload += 'mine = "required"\n[checkers.mine]\ncommand = "sh mine.sh"\n'
     with tempfile.TemporaryDirectory(prefix="sweep-") as folder:
         Path(folder, "engine.toml").write_text(workload)
-        Path(folder, "mine.sh").write_text(CHECKER)
+        if plan["checker"]:
+            Path(folder, "mine.sh").write_text(CHECKERS[str(plan["checker"])])
         flags = ["--for=10s" if flaw == "none" else "--for=3m", *(["--errors"] if plan["errors"] else [])]
         command = [binary, "crash", "engine.toml", f"--seed={seed}", "--jobs=1", "--fail-fast", "--quiet", *flags]
         ended = subprocess.run(command, cwd=folder, capture_output=True, text=True, check=False)
     # A busy machine may leave a right engine too little time for a verdict.
     is_late = ended.returncode == 3 and "not every state" not in ended.stdout
-    is_right = ended.returncode == 1 if flaw != "none" else ended.returncode == 0 or is_late
+    expected = 1 if flaw != "none" else 3 if plan["checker"] == "gives-up" else 0
+    is_right = ended.returncode == expected or expected == 0 and is_late
     report = "" if is_right else f"\n{workload}\n{ended.stdout}{ended.stderr}"
     print(f"{'ok   ' if is_right else 'WRONG'} seed {seed}, flaw {flaw}, exit code {ended.returncode}: {plan}{report}", flush=True)
     return is_right

@@ -72,6 +72,15 @@ def apply(asked: Json) -> Json:
         DATA.setdefault(key, []).append(value)
     elif f == "dequeue":
         return {"value": DATA[key].pop(0) if DATA.get(key) else None}
+    elif f == "acquire":
+        if DATA.get(key):
+            return {"type": "fail"}
+        DATA[key] = DATA["token"] = DATA.get("token", 0) + 1
+        return {"value": DATA[key]}
+    elif f == "release":
+        if DATA.get(key) != value:
+            return {"type": "fail"}
+        del DATA[key]
     elif f == "txn":
         done = []
         for step, own, element in value:

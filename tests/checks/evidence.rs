@@ -88,6 +88,46 @@ fn a_run_is_valid_exactly_if_each_node_that_must_serve_has_served_its_last_read(
     }
 }
 
+/// A has taken the last write. Tries each set of serving nodes, with each node as the leader in the end, and with no roles told.
+#[test]
+fn the_final_reads_of_a_standby_do_not_stand_in_for_the_leader() {
+    for serving in ["A", "B", "C", "AB", "AC", "BC", "ABC"] {
+        for leader in [None, Some("A"), Some("B"), Some("C")] {
+            let mut build = read_at(loaded(), "k1", serving);
+            for (node, ms) in NODES.into_iter().zip([1200, 1210, 1220]).filter(|_| leader.is_some()) {
+                let role = if leader == Some(node) { "leader" } else { "follower" };
+                let answer = format!(r#""type":"ok","claim":{{"role":"{role}"}}"#);
+                build = answered(build, node, ("status", "k1"), &answer, ms);
+            }
+            let open = open(&ended(build, json!({"to_leader": ["read", "write"]})));
+            assert_eq!(open.is_empty(), serving.contains(leader.unwrap_or("A")), "{serving} {leader:?}");
+        }
+    }
+}
+
+#[test]
+fn a_leader_that_has_served_once_or_has_been_replaced_excuses_nobody() {
+    let open = |build| open(&ended(build, json!({"to_leader": ["read", "write"]})));
+    assert!(open(asked(read_at(loaded(), "k1", "ABC"), "A", "k1", false, 1200)).contains(&Because::Heal));
+    let replaced = || loaded().write(0, "B", ("k2", 8), "", [100, 110]);
+    assert!(open(read_at(replaced(), "k1", "AC")).contains(&Because::Heal));
+    assert_eq!(open(read_at(replaced(), "k1", "B")), []);
+}
+
+#[test]
+fn clients_that_have_lost_their_leader_write_after_the_heal() {
+    let stalled = |node, to_leader: &[&str]| {
+        let build = loaded().restart("A", 500, 1000).write_as("fail", 1, node, ("k2", 8), "", [600, 610]);
+        let mut record = RunRecord::read_from(build.text().as_bytes(), Path::new("h"), None).unwrap();
+        let to_leader = Vec::from_iter(to_leader.iter().map(ToString::to_string));
+        evidence::stalled(&Run::prepared(&mut record), &to_leader)
+    };
+    assert_eq!(stalled("B", &["read", "write"]), [None]);
+    // Their final reads go to A in any case.
+    assert_eq!(stalled("A", &["read", "write"]), []);
+    assert_eq!(stalled("B", &["write"]), []);
+}
+
 #[test]
 fn a_node_may_fail_only_on_a_key_that_holds_nothing() {
     let refusing = |served, refused| asked(read_at(loaded(), served, "ABC"), "B", refused, false, 1200);

@@ -6,6 +6,7 @@ use std::sync::OnceLock;
 use crate::Setup;
 use crate::copies::Copies;
 use crate::facts::finals::Finals;
+use crate::facts::followers;
 use crate::facts::roles::Roles;
 use crate::facts::routed::BROADCAST;
 use crate::facts::{Facts, failover, final_answers, past_links, refusals, swaps};
@@ -132,7 +133,7 @@ impl<'h> Run<'h> {
 
     /// Whether `op` did not succeed at a node that could leave it to the leader.
     pub(crate) fn is_left_to_leader(&self, op: &Op) -> bool {
-        let is_routed = || self.ending.is_some_and(|ending| ending.to_leader.iter().any(|f| **f == *op.f));
+        let is_routed = || self.ending.is_some_and(|ending| followers::is_routed(op, &ending.to_leader));
         !op.is_ok() && self.roles.get_or_init(|| Roles::of(self.history, self.load)).explain(op, is_routed())
     }
 

@@ -3,9 +3,11 @@
 use std::cell::LazyCell;
 
 use super::common::{demanded, errors};
+use super::ending::{are_all_routed, began_ns};
 use super::operations::{Calm, GRACE_NS, OF_A_LOAD, grouped, is_disturbed, leader_advice, must_serve};
 use super::{Because, Entry};
 use crate::Run;
+use crate::facts::followers::is_routed;
 use crate::findings::text::at;
 use histories::history::{History, Op, Outcome};
 
@@ -18,6 +20,8 @@ struct Tail<'h> {
     failed: Vec<&'h Op>,
     /// Whether changes were tried since a restart, and all failed. Few or excused failures prove nothing, but are a reason to go on.
     fails_since_restart: bool,
+    /// Whether clients that ask only the leader have looked for another one in vain. A standby could then serve their final reads.
+    lacks_leader: bool,
 }
 
 impl Tail<'_> {
@@ -26,7 +30,7 @@ impl Tail<'_> {
     }
 
     fn is_suspect(&self) -> bool {
-        self.has_stalled() || self.fails_since_restart
+        self.has_stalled() || self.fails_since_restart || self.lacks_leader
     }
 }
 
@@ -68,7 +72,7 @@ fn tails<'h>(run: &Run<'h>, to_leader: &[String]) -> Vec<Tail<'h>> {
     if is_exempt || demanded(run).is_some_and(|mode| !mode.forbids_violations()) {
         return Vec::new();
     }
-    let settle_ns = super::ending::began_ns(history).unwrap_or(u64::MAX);
+    let settle_ns = began_ns(history).unwrap_or(u64::MAX);
     let ops = history.ops.iter().take_while(|op| op.invoked_ns < settle_ns);
     let changes: Vec<&Op> =
         ops.filter(|op| op.is_load() && load.spec(&op.f).tests_changes(op.input())).collect();
@@ -87,16 +91,17 @@ fn tails<'h>(run: &Run<'h>, to_leader: &[String]) -> Vec<Tail<'h>> {
         let (last, owed) = (before.last().copied(), later.iter().copied().filter(is_owed));
         let latest = owed.clone().next_back().filter(|op| node.is_none() || !run.is_left_to_leader(op));
         let fails_since_restart = latest.is_some_and(|op| has_restarted(history, node, last, op));
+        let lacks_leader = last.is_some_and(|last| owed.clone().any(|op| op.node != last.node))
+            && are_all_routed(history, to_leader);
         let failed =
             owed.filter(|op| op.returned_ns.is_some_and(|ns| calm.is_undisturbed(op, 0, ns))).collect();
-        (Tail { node, last, failed, fails_since_restart }, may_refuse)
+        (Tail { node, last, failed, fails_since_restart, lacks_leader }, may_refuse)
     };
     let (of_cluster, may_refuse) = tail(None, &changes);
     if of_cluster.last.is_none() {
         return Vec::new();
     }
-    let is_for_any_node =
-        |op: &&Op| to_leader.iter().all(|f| **f != *op.f) && !(may_refuse && op.outcome == Outcome::Fail);
+    let is_for_any_node = |op: &&Op| !(is_routed(op, to_leader) || may_refuse && op.outcome == Outcome::Fail);
     let nodes = grouped(changes.iter().copied().filter(is_for_any_node), |op| op.node.as_deref());
     let serving = nodes.into_iter().filter(|(node, _)| must_serve(run, node));
     let of_nodes = serving.map(|(node, changes)| tail(Some(node), &changes).0);

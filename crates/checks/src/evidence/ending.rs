@@ -4,8 +4,9 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use super::common::{demanded, errors, keys};
+use super::operations::grouped;
 use super::{Because, Entry};
-use crate::facts::followers::{defers_to_leader, names_another};
+use crate::facts::followers::{defers_to_leader, is_routed, names_another};
 use crate::findings::text::{at, counted};
 use crate::{CheckMode, Run};
 use histories::history::ending::Ending;
@@ -19,6 +20,16 @@ const OF_CLUSTER: &str = "the final operations are answered";
 /// When the final operations began, ns.
 pub(super) fn began_ns(history: &History) -> Option<u64> {
     history.phase_began_ns(Phase::Settle)
+}
+
+/// Whether the clients of the load have sent everything to the leader.
+pub(super) fn are_all_routed(history: &History, to_leader: &[String]) -> bool {
+    let settle_ns = began_ns(history).unwrap_or(u64::MAX);
+    history
+        .ops
+        .iter()
+        .filter(|op| op.is_load() && op.invoked_ns < settle_ns)
+        .all(|op| is_routed(op, to_leader))
 }
 
 pub(super) fn entries(run: &Run) -> Vec<Entry> {
@@ -110,19 +121,16 @@ impl<'r, 'h> Finals<'r, 'h> {
             return Vec::new();
         }
         let of_cluster = Entry::new(Because::Heal, OF_CLUSTER, self.answered(None, &self.ops));
-        let is_of_leader = |op: &Op| self.ending.to_leader.iter().any(|f| **f == *op.f);
-        let settle_ns = began_ns(history).unwrap_or(u64::MAX);
-        let mut of_clients = history.ops.iter().filter(|op| op.is_load() && op.invoked_ns < settle_ns);
-        if of_cluster.open.is_some()
-            || demanded(self.run) == Some(CheckMode::Optional)
-            || of_clients.all(is_of_leader)
-        {
+        if of_cluster.open.is_some() || demanded(self.run) == Some(CheckMode::Optional) {
             return vec![of_cluster];
         }
-        let mut by_node: BTreeMap<&str, Vec<&Op>> = BTreeMap::new();
-        for op in self.ops.iter().filter(|op| !is_of_leader(op)) {
-            op.node.iter().for_each(|node| by_node.entry(node).or_default().push(op));
-        }
+        let to_leader = &self.ending.to_leader;
+        let are_all_routed = are_all_routed(history, to_leader);
+        let (of_leader, of_any): (Vec<&Op>, Vec<&Op>) =
+            self.ops.iter().partition(|op| are_all_routed || is_routed(op, to_leader));
+        // A standby may answer reads while the leader is broken, so its answers excuse no other node.
+        let owed = if self.has_leader_served(&of_leader) { &of_any } else { &self.ops };
+        let by_node = grouped(owed.iter().copied(), |op| op.node.as_deref());
         let of_node = |(node, ops): (&&str, &Vec<&'h Op>)| {
             let seen = self.answered(Some(node), ops);
             let seen = seen.or_else(|why| self.referral(node, ops).map(|op| vec![op.index]).ok_or(why));
@@ -134,6 +142,28 @@ impl<'r, 'h> Finals<'r, 'h> {
         };
         let serving = by_node.iter().filter(|(node, _)| !history.may_stay_away(node));
         [of_cluster].into_iter().chain(serving.map(of_node)).collect()
+    }
+
+    /// Whether `ops` were served by a node that may lead, by the role that it told last or by having taken the last change.
+    fn has_leader_served(&self, ops: &[&'h Op]) -> bool {
+        let history = self.run.history;
+        let is_taken = |op: &&Op| op.is_ok() && self.run.load.is_change(op);
+        let last_change = history.ops.iter().rfind(is_taken);
+        let shows_lead = |op: &Op| match &op.claim {
+            Some(claim) if claim.role.is_some() || claim.leader.is_some() => {
+                Some(claim.leads() || !names_another(op))
+            }
+            _ => last_change.is_some_and(|last| last.index == op.index).then_some(true),
+        };
+        let may_lead = |node: &str| {
+            let told =
+                history.ops.iter().rev().filter(|op| op.node.as_deref() == Some(node)).find_map(shows_lead);
+            told.unwrap_or(last_change.is_none_or(|last| !is_routed(last, &self.ending.to_leader)))
+        };
+        let has_served = |own: &[&Op]| own.iter().any(|op| op.is_ok()) && self.answered(None, own).is_ok();
+        let by_node = grouped(ops.iter().copied(), |op| op.node.as_deref());
+        // A follower that takes a change has passed it on.
+        ops.iter().any(is_taken) || by_node.iter().any(|(node, own)| has_served(own) && may_lead(node))
     }
 
     /// The last answer among the `ops` of one `node` or of all, unless one is missing.

@@ -18,6 +18,11 @@ pub fn defers_to_leader(op: &Op) -> bool {
     refers(op) || op.level() == Some(Level::Session) && names_another(op)
 }
 
+/// Whether `op` is one of the operations that clients send `to_leader`.
+pub(crate) fn is_routed(op: &Op, to_leader: &[String]) -> bool {
+    to_leader.iter().any(|f| **f == *op.f)
+}
+
 fn refers(op: &Op) -> bool {
     op.claim.as_ref().is_some_and(|claim| claim.leader.is_some() && claim.leader != op.node)
 }

@@ -343,6 +343,30 @@ fn a_version_at_a_follower_must_serve_what_followers_serve_or_tell_its_role() {
     }
 }
 
+/// The same for nodes that tell no role, and show only in their refusals that they follow.
+#[test]
+fn a_version_at_a_follower_must_serve_what_followers_serve_or_name_the_leader() {
+    for bits in 0..16 {
+        let [others_serve, has_led, serves, refers] = [1, 2, 4, 8].map(|bit| bits & bit != 0);
+        let refusing = |build, node, refers: bool, ms| {
+            let answer = if refers { r#""type":"fail","claim":{"leader":"A"}"# } else { r#""type":"fail""# };
+            answered(build, node, ("delete", "k3"), answer, ms)
+        };
+        let build = rolled_back().event(220, "ready", Some("B"), "{}");
+        let build = answered(build, "A", ("delete", "k3"), r#""type":"ok""#, 45);
+        let earlier = [("B", 50), ("C", 60), ("C", 190)].into_iter();
+        let mut build = earlier.fold(build, |it, (node, ms)| refusing(it, node, true, ms));
+        if has_led {
+            build = build.write(5, "C", ("k2", 8), "", [80, 90]);
+        }
+        let build = asked(asked(build, "C", "k1", others_serve, 100), "A", "k1", true, 400);
+        let build = refusing(asked(build, "B", "k1", serves, 300), "B", refers, 310);
+        let works = serves || refers && (has_led || !others_serve);
+        let expected = Vec::from_iter((!works).then_some(Because::Version));
+        assert_eq!(open(&ended(build, json!({}))), expected, "{bits:04b}");
+    }
+}
+
 #[test]
 fn a_follower_may_refuse_changes_only_if_no_follower_takes_them() {
     let open_with = |role_of_b: &str, outcome_at_c: &str, later_role_of_c: &str| {

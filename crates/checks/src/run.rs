@@ -133,8 +133,13 @@ impl<'h> Run<'h> {
 
     /// Whether `op` did not succeed at a node that could leave it to the leader.
     pub(crate) fn is_left_to_leader(&self, op: &Op) -> bool {
-        let is_routed = || self.ending.is_some_and(|ending| followers::is_routed(op, &ending.to_leader));
-        !op.is_ok() && self.roles.get_or_init(|| Roles::of(self.history, self.load)).explain(op, is_routed())
+        !op.is_ok()
+            && self.roles.get_or_init(|| Roles::of(self.history, self.load)).explain(op, self.is_routed(op))
+    }
+
+    /// Whether clients send operations like `op` to the leader.
+    pub(crate) fn is_routed(&self, op: &Op) -> bool {
+        self.ending.is_some_and(|ending| followers::is_routed(op, &ending.to_leader))
     }
 
     /// A part of this run's history, to be judged by itself.

@@ -124,10 +124,9 @@ impl<'r, 'h> Finals<'r, 'h> {
         if of_cluster.open.is_some() || demanded(self.run) == Some(CheckMode::Optional) {
             return vec![of_cluster];
         }
-        let to_leader = &self.ending.to_leader;
-        let are_all_routed = are_all_routed(history, to_leader);
+        let are_all_routed = are_all_routed(history, &self.ending.to_leader);
         let (of_leader, of_any): (Vec<&Op>, Vec<&Op>) =
-            self.ops.iter().partition(|op| are_all_routed || is_routed(op, to_leader));
+            self.ops.iter().partition(|op| are_all_routed || self.run.is_routed(op));
         // A standby may answer reads while the leader is broken, so its answers excuse no other node.
         let owed = if self.has_leader_served(&of_leader) { &of_any } else { &self.ops };
         let by_node = grouped(owed.iter().copied(), |op| op.node.as_deref());
@@ -158,7 +157,7 @@ impl<'r, 'h> Finals<'r, 'h> {
         let may_lead = |node: &str| {
             let told =
                 history.ops.iter().rev().filter(|op| op.node.as_deref() == Some(node)).find_map(shows_lead);
-            told.unwrap_or(last_change.is_none_or(|last| !is_routed(last, &self.ending.to_leader)))
+            told.unwrap_or(last_change.is_none_or(|last| !self.run.is_routed(last)))
         };
         let has_served = |own: &[&Op]| own.iter().any(|op| op.is_ok()) && self.answered(None, own).is_ok();
         let by_node = grouped(ops.iter().copied(), |op| op.node.as_deref());

@@ -1,6 +1,6 @@
 //! Each version that nodes were upgraded to, and each node that has joined, is seen to serve.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 
 use super::common::{demanded, errors};
@@ -105,13 +105,17 @@ fn served(run: &Run, version: &str, tenures: &[Tenure]) -> Result<Vec<u64>, Stri
 }
 
 /// Those of some nodes' `ops` by which their service is judged. If they can leave the whole load to the leader, they must at least
-/// tell their roles, as other followers do.
+/// tell their roles or name it, as other followers do.
 fn owed<'h>(run: &Run, mut ops: Vec<&'h Op>) -> Vec<&'h Op> {
     let is_owed = |op: &&Op| op.is_load() && !run.is_left_to_leader(op);
-    let is_status = |op: &Op| &*op.f == "status" && op.returned_ns.is_some();
-    let is_mute = !ops.iter().any(|op| is_owed(op) || op.is_ok() || names_another(op))
-        && run.history.ops.iter().any(|op| is_status(op) && names_another(op));
-    ops.retain(|op| if is_mute { is_status(op) } else { is_owed(op) });
+    if ops.iter().any(|op| is_owed(op) || op.is_ok() || names_another(op)) {
+        ops.retain(is_owed);
+    } else {
+        // A client follows the referral of a routed operation, which is then recorded at another node.
+        let telling = run.history.ops.iter().filter(|op| names_another(op) && !run.is_routed(op));
+        let kinds: BTreeSet<&str> = telling.map(|op| &*op.f).collect();
+        ops.retain(|op| op.returned_ns.is_some() && kinds.contains(&*op.f));
+    }
     ops
 }
 

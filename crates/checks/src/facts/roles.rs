@@ -28,15 +28,9 @@ pub(crate) struct Roles<'h> {
 
 impl<'h> Roles<'h> {
     pub fn of(history: &'h History, load: &'static Load) -> Self {
-        let mut stints: FastMap<&str, Vec<Stint>> = FastMap::default();
-        for op in &history.ops {
-            let Some((node, role)) = op.node.as_deref().zip(told(history, op)) else { continue };
-            let own = stints.entry(node).or_default();
-            match own.last_mut().filter(|last| last.role == role) {
-                Some(last) => last.last_ns = op.invoked_ns,
-                None => own.push(Stint { role, first_ns: op.invoked_ns, last_ns: op.invoked_ns }),
-            }
-        }
+        let mut stints = stints_by(history, |op| shown(history, load, op));
+        // What a node tells is more exact, as a witness names the leader just as a secondary does.
+        stints.extend(stints_by(history, |op| told(history, op)));
         let followers: FastSet<&str> =
             history.ops.iter().filter(|op| names_another(op)).filter_map(|op| op.node.as_deref()).collect();
         let followers = followers.into_iter().map(|node| (node, history.may_stay_away(node))).collect();
@@ -81,6 +75,31 @@ impl<'h> Roles<'h> {
             && later.first().is_none_or(|other| returned_ns.saturating_add(LAG_NS) < other.first_ns);
         is_certain.then_some(stint.role)
     }
+}
+
+fn stints_by<'h>(
+    history: &'h History,
+    role_in: impl Fn(&'h Op) -> Option<&'h str>,
+) -> FastMap<&'h str, Vec<Stint<'h>>> {
+    let mut stints: FastMap<&str, Vec<Stint>> = FastMap::default();
+    for op in &history.ops {
+        let Some((node, role)) = op.node.as_deref().zip(role_in(op)) else { continue };
+        let own = stints.entry(node).or_default();
+        match own.last_mut().filter(|last| last.role == role) {
+            Some(last) => last.last_ns = op.invoked_ns,
+            None => own.push(Stint { role, first_ns: op.invoked_ns, last_ns: op.invoked_ns }),
+        }
+    }
+    stints
+}
+
+/// The role that a node which never tells one shows by naming the leader, or by taking a change.
+fn shown(history: &History, load: &Load, op: &Op) -> Option<&'static str> {
+    if op.is_ok() {
+        return load.is_change(op).then_some(LEADER);
+    }
+    let leader = op.claim.as_ref()?.leader.as_deref()?;
+    (history.lives.contains_key(leader) && names_another(op)).then_some(FOLLOWER)
 }
 
 /// The role that the answer to `op` tells.

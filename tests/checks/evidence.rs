@@ -210,6 +210,27 @@ fn a_run_is_valid_unless_its_last_three_changes_have_failed() {
     }
 }
 
+#[test]
+fn a_client_that_goes_on_after_the_heal_must_succeed_however_few_its_attempts() {
+    for (outcome, expected) in [("info", vec![Because::Operation]), ("ok", vec![])] {
+        let build = loaded().restart("A", 500, 600).event(610, "ready", Some("A"), "{}");
+        let build = build.write_as("info", 5, "A", ("k2", 8), "", [700, 790]);
+        let build = build.write_as(outcome, 6, "A", ("k2", 9), "", [1000, 1001]);
+        assert_eq!(open(&ended(read_at(build, "k1", "ABC"), json!({}))), expected);
+    }
+}
+
+#[test]
+fn a_node_that_may_stay_away_must_not_hold_up_the_changes_for_the_leader() {
+    let mut build = loaded();
+    build.events.extend(events::fault("leave", [100, 110], r#"["B"]"#, "leave B", ""));
+    let build =
+        (200..203).fold(build, |it, ms| it.write_as("info", ms, "B", ("k2", ms as i64), "", [ms, ms + 1]));
+    let open = |ending| open(&ended(read_at(build.clone(), "k1", "AC"), ending));
+    assert_eq!(open(json!({})), []);
+    assert_eq!(open(json!({"to_leader": ["write"]})), [Because::Operation]);
+}
+
 /// Tries all outcomes of five writes at B, while A takes all of its own.
 #[test]
 fn each_node_must_take_changes_to_the_end_unless_they_are_for_the_leader() {

@@ -9,7 +9,7 @@ use super::{Because, Entry};
 use crate::Run;
 use crate::facts::followers::is_routed;
 use crate::findings::text::at;
-use histories::history::{History, Op, Outcome};
+use histories::history::{History, Op, Outcome, Phase};
 
 /// The last change that succeeded, and the later ones that had no reason to fail.
 struct Tail<'h> {
@@ -18,20 +18,9 @@ struct Tail<'h> {
     /// `None`: this node has taken none.
     last: Option<&'h Op>,
     failed: Vec<&'h Op>,
-    /// Whether changes were tried since a restart, and all failed. Few or excused failures prove nothing, but are a reason to go on.
-    fails_since_restart: bool,
-    /// Whether clients that ask only the leader have looked for another one in vain. A standby could then serve their final reads.
-    lacks_leader: bool,
-}
-
-impl Tail<'_> {
-    fn has_stalled(&self) -> bool {
-        self.failed.len() >= OF_A_LOAD
-    }
-
-    fn is_suspect(&self) -> bool {
-        self.has_stalled() || self.fails_since_restart || self.lacks_leader
-    }
+    /// Whether a client has to go on after the heal.
+    is_suspect: bool,
+    has_stalled: bool,
 }
 
 pub(super) fn entry(run: &Run) -> Option<Entry> {
@@ -39,14 +28,15 @@ pub(super) fn entry(run: &Run) -> Option<Entry> {
     let serving = || Vec::from_iter(tails.iter().filter_map(|tail| tail.last.and(tail.node)));
     // After the heal only stalled nodes are asked, so their failures are also the last ones of the cluster.
     let is_partial = tails.iter().any(|tail| tail.node.is_some() && tail.failed.is_empty());
-    let stalled = tails.iter().filter(|tail| tail.has_stalled());
+    let stalled = tails.iter().filter(|tail| tail.has_stalled);
     let seen = match stalled.min_by_key(|tail| is_partial && tail.node.is_none()) {
         None => Ok(vec![tails.first()?.last?.index]),
         Some(Tail { node, last, failed, .. }) => Err(format!(
-            "no change was acknowledged{}{}, although {} were tried with all faults lifted{}{}",
+            "no change was acknowledged{}{}, although {} {} tried with all faults lifted{}{}",
             node.map(|node| format!(" at {node}")).unwrap_or_default(),
             last.map(|op| format!(" after {}", at(op.end_ns()))).unwrap_or_default(),
             failed.len(),
+            if failed.len() == 1 { "was" } else { "were" },
             errors(run, failed),
             last.map_or_else(|| leader_advice(run, &failed[0].f, &serving()), |_| String::new())
         )),
@@ -60,7 +50,7 @@ pub fn stalled(run: &Run, to_leader: &[String]) -> Vec<Option<String>> {
     // If the load has already shown that a node refuses everything, it need not be tried again.
     let is_news = LazyCell::new(|| super::operations::entries(run).iter().all(|entry| entry.open.is_none()));
     let tails = tails(run, to_leader).into_iter();
-    let stalled = tails.filter(|tail| tail.is_suspect() && (tail.last.is_some() || *is_news));
+    let stalled = tails.filter(|tail| tail.is_suspect && (tail.last.is_some() || *is_news));
     stalled.map(|tail| tail.node.map(str::to_owned)).collect()
 }
 
@@ -73,6 +63,7 @@ fn tails<'h>(run: &Run<'h>, to_leader: &[String]) -> Vec<Tail<'h>> {
         return Vec::new();
     }
     let settle_ns = began_ns(history).unwrap_or(u64::MAX);
+    let heal_ns = history.phase_began_ns(Phase::Heal).unwrap_or(u64::MAX);
     let ops = history.ops.iter().take_while(|op| op.invoked_ns < settle_ns);
     let changes: Vec<&Op> =
         ops.filter(|op| op.is_load() && load.spec(&op.f).tests_changes(op.input())).collect();
@@ -85,17 +76,24 @@ fn tails<'h>(run: &Run<'h>, to_leader: &[String]) -> Vec<Tail<'h>> {
         let may_refuse = load.custom.is_some()
             && refused.chain(later.first()).any(|op| !is_disturbed(history, op, GRACE_NS));
         let is_owed = |op: &&Op| {
-            !(may_refuse && op.outcome == Outcome::Fail)
-                && op.node.as_ref().is_none_or(|node| !history.may_stay_away(node))
+            // A node that may stay away must not keep the lead, as clients then have no other.
+            let may_stay_away = || op.node.as_ref().is_some_and(|node| history.may_stay_away(node));
+            !(may_refuse && op.outcome == Outcome::Fail) && (is_routed(op, to_leader) || !may_stay_away())
         };
         let (last, owed) = (before.last().copied(), later.iter().copied().filter(is_owed));
         let latest = owed.clone().next_back().filter(|op| node.is_none() || !run.is_left_to_leader(op));
+        // Few or excused failures prove nothing, but after a restart they are a reason to go on.
         let fails_since_restart = latest.is_some_and(|op| has_restarted(history, node, last, op));
+        // So is a vain search for another leader, as a standby could serve the final reads.
         let lacks_leader = last.is_some_and(|last| owed.clone().any(|op| op.node != last.node))
             && are_all_routed(history, to_leader);
-        let failed =
+        let failed: Vec<&Op> =
             owed.filter(|op| op.returned_ns.is_some_and(|ns| calm.is_undisturbed(op, 0, ns))).collect();
-        (Tail { node, last, failed, fails_since_restart, lacks_leader }, may_refuse)
+        let are_many = failed.len() >= OF_A_LOAD;
+        let is_suspect = are_many || fails_since_restart || lacks_leader;
+        // A client that goes on may use up all its time in one attempt.
+        let has_stalled = are_many || is_suspect && failed.iter().any(|op| op.invoked_ns >= heal_ns);
+        (Tail { node, last, failed, is_suspect, has_stalled }, may_refuse)
     };
     let (of_cluster, may_refuse) = tail(None, &changes);
     if of_cluster.last.is_none() {
@@ -125,5 +123,5 @@ fn owes_a_first(run: &Run, tail: &Tail) -> bool {
     let is_of_standby = |op: &&Op| {
         run.load.spec(&op.f).may_fail && op.outcome == Outcome::Fail && op.returned_ns < Some(first_fault_ns)
     };
-    tail.is_suspect() && !tail.failed.iter().any(is_of_standby)
+    tail.is_suspect && !tail.failed.iter().any(is_of_standby)
 }

@@ -37,7 +37,7 @@ FLAWS: dict[str, dict[str, object]] = {
 CHECKERS = {
     # It has nothing to judge in early states, which must not change what the other check decides.
     "agrees": """echo '{"violations":[],"judged":'$(grep '"main"' | grep -c '"ok"')'}'""",
-    # With it no search may pass. A flaw may stay undecided, as a second crash and a control need a state that has passed.
+    # With it no search may pass. Flawed engines do not get it, as a second crash and a control need a state that has passed.
     "gives-up": """cat >/dev/null; echo '{"violations":[],"judged":1,"unknown":"It gave up."}'""",
 }
 
@@ -54,14 +54,13 @@ def perform(binary: str, seed: int) -> bool:
         "server": draw.random() < 0.3,
         "clients": draw.choice([1, 1, 3]),
         "sync-setup": draw.random() < 0.3,
-        "checker": draw.choices([None, *CHECKERS], [7, 2, 1])[0],
+        "checker": draw.choices([None, *CHECKERS], [7, 2, 1] if flaw == "none" else [7, 3, 0])[0],
         "linearizability": draw.random() < 0.3,
         **FLAWS.get(flaw, {}),
     }
     if plan["load"] == "lock":
         # Its check decides nothing unless clients compete.
         plan["clients"] = 3
-    gives_up = plan["checker"] == "gives-up"
     load, check = LOADS[str(plan["load"])]
     if plan["linearizability"] and plan["load"] in ("set", "counter"):
         check = "linearizability"
@@ -97,15 +96,13 @@ def perform(binary: str, seed: int) -> bool:
         Path(folder, "engine.toml").write_text(workload)
         if plan["checker"]:
             Path(folder, "mine.sh").write_text(CHECKERS[str(plan["checker"])])
-        flags = ["--for=10s" if flaw == "none" or gives_up else "--for=3m", *(["--errors"] if plan["errors"] else [])]
+        flags = ["--for=10s" if flaw == "none" else "--for=3m", *(["--errors"] if plan["errors"] else [])]
         command = [binary, "crash", "engine.toml", f"--seed={seed}", "--jobs=1", "--fail-fast", "--quiet", *flags]
         ended = subprocess.run(command, cwd=folder, capture_output=True, text=True, check=False)
     # A busy machine may leave a right engine too little time for a verdict.
     is_late = ended.returncode == 3 and "not every state" not in ended.stdout
-    if gives_up:
-        is_right = ended.returncode == 3 or ended.returncode == 1 and flaw != "none"
-    else:
-        is_right = ended.returncode == 1 if flaw != "none" else ended.returncode == 0 or is_late
+    expected = 1 if flaw != "none" else 3 if plan["checker"] == "gives-up" else 0
+    is_right = ended.returncode == expected or expected == 0 and is_late
     report = "" if is_right else f"\n{workload}\n{ended.stdout}{ended.stderr}"
     print(f"{'ok   ' if is_right else 'WRONG'} seed {seed}, flaw {flaw}, exit code {ended.returncode}: {plan}{report}", flush=True)
     return is_right

@@ -128,6 +128,27 @@ fn clients_that_have_lost_their_leader_write_after_the_heal() {
     assert_eq!(stalled("B", &["write"]), []);
 }
 
+/// A has taken the last write, and none has failed.
+#[test]
+fn a_client_writes_after_the_heal_if_a_read_for_the_leader_ends_at_a_standby() {
+    for (node, role, must_write) in [
+        ("A", None, false),
+        ("B", None, true),
+        ("A", Some("follower"), true),
+        ("B", Some("follower"), true),
+        ("B", Some("leader"), false),
+    ] {
+        let mut build = asked(loaded(), node, "k1", true, 1000);
+        if let Some(role) = role {
+            let answer = format!(r#""type":"ok","claim":{{"role":"{role}"}}"#);
+            build = answered(build, node, ("status", "k1"), &answer, 900);
+        }
+        let mut record = RunRecord::read_from(build.text().as_bytes(), Path::new("h"), None).unwrap();
+        let stalled = evidence::stalled(&Run::prepared(&mut record), &["read".into(), "write".into()]);
+        assert_eq!(stalled, Vec::from_iter(must_write.then_some(None)), "{node} {role:?}");
+    }
+}
+
 #[test]
 fn a_node_may_fail_only_on_a_key_that_holds_nothing() {
     let refusing = |served, refused| asked(read_at(loaded(), served, "ABC"), "B", refused, false, 1200);
@@ -152,12 +173,16 @@ fn what_was_acknowledged_is_read_after_the_last_kill() {
     let killed = || loaded().restart("B", 25, 28).restart("A", 500, 1000);
     let read = |key| ended(read_at(killed(), key, "ABC"), json!({}));
     assert_eq!([open(&read("k1")), open(&read("k2"))], [vec![], vec![Because::Loss]]);
-    // No session has read since.
-    let of_sessions = results(&read("k1"), "read-your-writes");
-    assert!(
-        evidence::open(&of_sessions.evidence).any(|(because, _)| because == Because::Loss),
-        "{of_sessions:#?}"
-    );
+    let misses_a_read = |build| {
+        let results = results(&build, "read-your-writes");
+        evidence::open(&results.evidence).any(|(because, _)| because == Because::Loss)
+    };
+    // No session has read since, and a client that begins in the heal has none.
+    assert!(misses_a_read(read("k1")));
+    for process in [0, 9] {
+        let build = read("k1").read(process, "A", ("k1", Some(7)), "", [1000, 1001]);
+        assert_eq!(misses_a_read(build), process != 0);
+    }
 }
 
 #[test]

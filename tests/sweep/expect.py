@@ -31,7 +31,8 @@ def classify(plan: Plan, unknown_outcomes: int) -> Store:
     notes = plan.folder / "notes"
     withheld = [int(lines[-1]) for path in notes.glob("*.struck") if (lines := path.read_text().split())]
     # No client may ever come to a node other than the leader.
-    if plan.has("to-leader") and plan.has("read-only txn queue unique-ids") and plan.nodes[0] not in plan.store["flawed"]:
+    is_routed = plan.has("to-leader untold-leader") and plan.has("all-to-leader read-only txn queue unique-ids")
+    if is_routed and plan.nodes[0] not in plan.store["flawed"]:
         return Store.ALLOWED if withheld else Store.UNSTRUCK
     # These last for good, so a final read would have met them. Ids cannot be read.
     if plan.has("hangs refuses exits") and (notes / "on").exists() and not plan.has("unique-ids"):

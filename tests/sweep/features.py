@@ -335,6 +335,14 @@ def routes_to_leader(plan: Plan) -> None:
     plan.workload["load.route"] = dict.fromkeys(changes, "leader")
 
 
+def routes_to_untold_leader(plan: Plan) -> None:
+    plan.store["standbys"] = True
+    # A client program would be asked for roles.
+    if not plan.has("protocol-file"):
+        plan.workload["cluster.leader"] = plan.nodes[0]
+    routes_to_leader(plan)
+
+
 def tells_role_in_answers(plan: Plan) -> None:
     plan.store["role_in_answers"] = True
     for table in (table for table in plan.protocol.values() if isinstance(table, dict)):
@@ -357,6 +365,8 @@ ROLES = [
     Feature("usurper", 0.2, lambda p: p.store.update(usurper="E"), needs="leader-check"),
     Feature("role-in-answers", 0.6, tells_role_in_answers, needs="roles"),
     Feature("no-terms", 0.5, hides_terms, needs="roles", unless="leader-check"),
+    Feature("untold-leader", 0.4, routes_to_untold_leader, needs="replicas", unless="roles grpc"),
+    Feature("all-to-leader", 0.5, sets({"load.route": "leader"}), needs="to-leader untold-leader", unless="leaders-by-turns"),
 ]
 
 

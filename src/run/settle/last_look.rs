@@ -17,7 +17,7 @@ use crate::run::commands::same_versions;
 use crate::run::context::RunContext;
 use crate::run::so_far::recorded;
 use checks::{Need, Run, evidence};
-use clients::load::{Extent, FinalOperations, Plan, Route, Subscribers, change_on};
+use clients::load::{Extent, FinalOperations, Plan, Route, Subscribers, change_on, look_for_leader};
 use histories::history::Phase;
 use histories::history::ending::Ending;
 use histories::history::model::{Agreement, Settled};
@@ -126,11 +126,15 @@ impl LastLook<'_> {
     /// is stuck.
     async fn change_on(&self) {
         let (targets, Settle { within, after, at_most, .. }) = (&self.shared.targets, self.workload.settle);
+        let (keys, began) = (written_keys(self.shared, self.plan), Instant::now());
+        let has_read_enough = || (self.cut_short)() || began.elapsed() >= READ_ON;
+        let has_looked = look_for_leader(self.plan, targets, &keys, has_read_enough).await;
         let until = Instant::now() + within.max(after.unwrap_or_default()).min(at_most);
         let is_over = || (self.cut_short)() || Instant::now() >= until;
         // The search for any node that takes a change may show that another one has stalled.
         for _ in 0..2 {
-            let record = targets.has_last_change_failed().then(|| recorded(&self.shared.recorder));
+            let record =
+                (has_looked || targets.has_last_change_failed()).then(|| recorded(&self.shared.recorder));
             let Some(mut record) = record.flatten() else { return };
             let stalled = evidence::stalled(&Run::prepared(&mut record), &self.to_leader());
             if stalled.is_empty() {

@@ -8,6 +8,7 @@ use super::operations::{Calm, GRACE_NS, OF_A_LOAD, grouped, is_disturbed, leader
 use super::{Because, Entry};
 use crate::Run;
 use crate::facts::followers::is_routed;
+use crate::facts::roles::may_lead;
 use crate::findings::text::at;
 use histories::history::{History, Op, Outcome, Phase};
 
@@ -67,7 +68,7 @@ fn tails<'h>(run: &Run<'h>, to_leader: &[String]) -> Vec<Tail<'h>> {
     let ops = history.ops.iter().take_while(|op| op.invoked_ns < settle_ns);
     let changes: Vec<&Op> =
         ops.filter(|op| op.is_load() && load.spec(&op.f).tests_changes(op.input())).collect();
-    let calm = Calm::of(run);
+    let (calm, are_all_routed) = (Calm::of(run), are_all_routed(history, to_leader));
     let tail = |node: Option<&'h str>, changes: &[&'h Op]| {
         let (before, later) =
             changes.split_at(changes.iter().rposition(|op| op.is_ok()).map_or(0, |at| at + 1));
@@ -85,8 +86,10 @@ fn tails<'h>(run: &Run<'h>, to_leader: &[String]) -> Vec<Tail<'h>> {
         // Few or excused failures prove nothing, but after a restart they are a reason to go on.
         let fails_since_restart = latest.is_some_and(|op| has_restarted(history, node, last, op));
         // So is a vain search for another leader, as a standby could serve the final reads.
-        let lacks_leader = last.is_some_and(|last| owed.clone().any(|op| op.node != last.node))
-            && are_all_routed(history, to_leader);
+        let lacks_leader = are_all_routed
+            && last.is_some_and(|last| {
+                owed.clone().any(|op| op.node != last.node) || is_leader_in_doubt(run, to_leader, last)
+            });
         let failed: Vec<&Op> =
             owed.filter(|op| op.returned_ns.is_some_and(|ns| calm.is_undisturbed(op, 0, ns))).collect();
         let are_many = failed.len() >= OF_A_LOAD;
@@ -107,6 +110,23 @@ fn tails<'h>(run: &Run<'h>, to_leader: &[String]) -> Vec<Tail<'h>> {
     // The last failure decides: what a node has failed as the leader, it cannot make up for once it follows.
     let of_nodes = of_nodes.filter(|tail| tail.failed.last().is_none_or(|op| !run.is_left_to_leader(op)));
     std::iter::once(of_cluster).chain(of_nodes).collect()
+}
+
+/// Whether the reads that looked for the leader after the heal, and after the `last` change, have ended at a standby.
+fn is_leader_in_doubt(run: &Run, to_leader: &[String], last: &Op) -> bool {
+    let history = run.history;
+    let heal_ns = history.phase_began_ns(Phase::Heal).unwrap_or(u64::MAX);
+    let period = heal_ns.max(last.end_ns())..began_ns(history).unwrap_or(u64::MAX);
+    let is_look = |op: &&Op| period.contains(&op.invoked_ns) && op.is_load() && !run.load.is_change(op);
+    match history.ops.iter().rfind(is_look) {
+        Some(look) => look.node.as_deref().is_some_and(|node| !may_lead(run, to_leader, node)),
+        // A custom load may have no read that can be repeated.
+        None => {
+            run.load.custom.is_some()
+                && history.lives.len() > 1
+                && history.faults.iter().any(|fault| fault.ended_ns > Some(last.invoked_ns))
+        }
+    }
 }
 
 /// Whether `node`, or without it any node, was started again before `later`, and after `earlier` if there is one.

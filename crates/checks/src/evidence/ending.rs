@@ -7,6 +7,7 @@ use super::common::{demanded, errors, keys};
 use super::operations::grouped;
 use super::{Because, Entry};
 use crate::facts::followers::{defers_to_leader, is_routed, names_another};
+use crate::facts::roles::may_lead;
 use crate::findings::text::{at, counted};
 use crate::{CheckMode, Run};
 use histories::history::ending::Ending;
@@ -143,22 +144,10 @@ impl<'r, 'h> Finals<'r, 'h> {
         [of_cluster].into_iter().chain(serving.map(of_node)).collect()
     }
 
-    /// Whether `ops` were served by a node that may lead, by the role that it told last or by having taken the last change.
+    /// Whether `ops` were served by a node that may lead.
     fn has_leader_served(&self, ops: &[&'h Op]) -> bool {
-        let history = self.run.history;
         let is_taken = |op: &&Op| op.is_ok() && self.run.load.is_change(op);
-        let last_change = history.ops.iter().rfind(is_taken);
-        let shows_lead = |op: &Op| match &op.claim {
-            Some(claim) if claim.role.is_some() || claim.leader.is_some() => {
-                Some(claim.leads() || !names_another(op))
-            }
-            _ => last_change.is_some_and(|last| last.index == op.index).then_some(true),
-        };
-        let may_lead = |node: &str| {
-            let told =
-                history.ops.iter().rev().filter(|op| op.node.as_deref() == Some(node)).find_map(shows_lead);
-            told.unwrap_or(last_change.is_none_or(|last| !self.run.is_routed(last)))
-        };
+        let may_lead = |node: &str| may_lead(self.run, &self.ending.to_leader, node);
         let has_served = |own: &[&Op]| own.iter().any(|op| op.is_ok()) && self.answered(None, own).is_ok();
         let by_node = grouped(ops.iter().copied(), |op| op.node.as_deref());
         // A follower that takes a change has passed it on.

@@ -166,7 +166,7 @@ fn given_up(calm: &Calm, f: &str, ops: &[&Op]) -> Option<String> {
         })
     };
     since(None, ops).or_else(|| {
-        run.ending.filter(|ending| ending.to_leader.iter().all(|own| own != f))?;
+        ops.first().filter(|op| run.ending.is_some() && !run.is_routed(op))?;
         let nodes = grouped(ops.iter().copied(), |op| op.node.as_deref());
         nodes.iter().find_map(|(node, ops)| since(Some(node), ops).filter(|_| must_serve(run, node)))
     })

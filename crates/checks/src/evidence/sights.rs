@@ -2,7 +2,7 @@
 
 use super::{Because, Entry};
 use crate::{Check, CheckResult, Run, Sight, Verdict, WhyUnknown, plain};
-use histories::history::{History, Op};
+use histories::history::{History, Op, Phase};
 
 /// `None`: the check judges only processes.
 pub(super) fn entry(run: &Run, check: &Check) -> Option<Entry> {
@@ -67,8 +67,14 @@ fn answer_after(history: &History, check: &Check, ns: u64) -> Option<u64> {
 
 /// Whether `check` learns anything from the answer to `op`.
 pub(super) fn informs(history: &History, check: &Check, op: &Op) -> bool {
-    // The clients of the final operations have written nothing, so no session guarantee binds their reads.
-    let is_of_session = || super::ending::began_ns(history).is_none_or(|ns| op.invoked_ns < ns);
+    // The clients that begin after the heal have written nothing, so no session guarantee binds their reads.
+    let is_before = |op: &Op, phase| history.phase_began_ns(phase).is_none_or(|ns| op.invoked_ns < ns);
+    let is_of_session = || {
+        let mut of_load =
+            history.ops.iter().take_while(|it| is_before(it, Phase::Heal)).filter(|it| it.is_load());
+        is_before(op, Phase::Settle)
+            && (is_before(op, Phase::Heal) || of_load.any(|it| it.process == op.process))
+    };
     op.is_ok()
         && match check.plain.or_else(|| plain::registration(check.across_nodes?.name)) {
             Some(plain) => {

@@ -1,6 +1,7 @@
 //! Which failures a node's role explains. Nearly every node follows at some time, so that alone is no excuse.
 
-use super::followers::{defers_to_leader, names_another};
+use super::followers::{defers_to_leader, is_routed, names_another};
+use crate::Run;
 use histories::history::hash::{FastMap, FastSet};
 use histories::history::{History, Op};
 use loads::Load;
@@ -28,11 +29,15 @@ pub(crate) struct Roles<'h> {
 
 impl<'h> Roles<'h> {
     pub fn of(history: &'h History, load: &'static Load) -> Self {
-        let mut stints = stints_by(history, |op| shown(history, load, op));
-        // What a node tells is more exact, as a witness names the leader just as a secondary does.
-        stints.extend(stints_by(history, |op| told(history, op)));
         let followers: FastSet<&str> =
             history.ops.iter().filter(|op| names_another(op)).filter_map(|op| op.node.as_deref()).collect();
+        let mut stints = stints_by(history, |op| told(history, op));
+        // What a node tells is more exact, as a witness names the leader just as a secondary does.
+        let tells_none = |node: &&str| followers.contains(node) && !stints.contains_key(node);
+        let others = stints_by(history, |op| {
+            op.node.as_deref().filter(tells_none).and_then(|_| shown(history, load, op))
+        });
+        stints.extend(others);
         let followers = followers.into_iter().map(|node| (node, history.may_stay_away(node))).collect();
         let roles = Self { load, stints, followers, served: FastSet::default() };
         let served = history.ops.iter().filter(|op| op.is_ok());
@@ -75,6 +80,20 @@ impl<'h> Roles<'h> {
             && later.first().is_none_or(|other| returned_ns.saturating_add(LAG_NS) < other.first_ns);
         is_certain.then_some(stint.role)
     }
+}
+
+/// Whether `node` may lead in the end, by what it said last or by having taken the last change. `to_leader`: the operations that
+/// clients send to the leader.
+pub(crate) fn may_lead(run: &Run, to_leader: &[String], node: &str) -> bool {
+    let history = run.history;
+    let last_change = history.ops.iter().rfind(|op| op.is_ok() && run.load.is_change(op));
+    let shows_lead = |op: &Op| match told(history, op) {
+        Some(role) => Some(role == LEADER),
+        None if names_another(op) => Some(false),
+        None => last_change.is_some_and(|last| last.index == op.index).then_some(true),
+    };
+    let mut own = history.ops.iter().rev().filter(|op| op.node.as_deref() == Some(node));
+    own.find_map(shows_lead).unwrap_or(last_change.is_none_or(|last| !is_routed(last, to_leader)))
 }
 
 fn stints_by<'h>(

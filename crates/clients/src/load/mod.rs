@@ -43,5 +43,5 @@ pub use spec::{Gaps, LoadSpec, Route, UNSCHEDULED_PERIOD};
 pub use status::StatusWatch;
 pub use subscriber::Subscribers;
 pub use targets::Targets;
-pub use unscheduled::{Drainer, change_on, set_up, write_one};
+pub use unscheduled::{Drainer, change_on, look_for_leader, set_up, write_one};
 pub use written::{BinaryWrite, WrittenValues};

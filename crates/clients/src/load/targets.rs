@@ -293,6 +293,12 @@ impl Targets {
         })
     }
 
+    /// The index of the node that has acknowledged the last change.
+    pub(super) fn last_changed(&self) -> Option<usize> {
+        let times = self.list.iter().map(|target| target.last_changes.lock()[1]);
+        times.enumerate().filter_map(|(place, time)| Some((time?, place))).max().map(|(_, place)| place)
+    }
+
     /// Forgets all operations, and takes `ops` of `load` for those that clients have performed. For a node that has been given the
     /// files of another run.
     pub fn recall(&self, load: &Load, ops: &[Op]) {

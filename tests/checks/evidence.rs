@@ -149,6 +149,25 @@ fn a_client_writes_after_the_heal_if_a_read_for_the_leader_ends_at_a_standby() {
     }
 }
 
+/// A has sold the last seat, and refuses all further bookings.
+#[test]
+fn custom_changes_may_be_refused_for_good_only_while_the_leader_serves() {
+    let operations = [("book", false), ("list", true)]
+        .map(|(name, reads)| json!({"name": name, "key": true, "read_only": reads, "input": "none"}));
+    let custom = json!({"operations": operations, "setup": [], "final": ["list"]});
+    for (node, ms) in [("A", 1000), ("B", 1000), ("A", 1100), ("B", 1100)] {
+        let contract = json!({"nodes": NODES, "load": "custom", "custom": custom}).to_string();
+        let mut build = Build { contract, ..history("disk") }.event(1050, "phase", None, "\"settle\"");
+        for (ms, outcome) in [(10, "ok"), (20, "fail"), (30, "fail"), (40, "fail")] {
+            build = answered(build, "A", ("book", "k1"), &format!(r#""type":"{outcome}""#), ms);
+        }
+        let build = answered(build, node, ("list", "k1"), r#""type":"ok""#, ms);
+        let results = results(&ended(build, json!({"to_leader": ["book", "list"]})), "crashes");
+        let has_stalled = evidence::open(&results.evidence).any(|(because, _)| because == Because::Operation);
+        assert_eq!(has_stalled, node == "B", "{node} {ms}");
+    }
+}
+
 #[test]
 fn a_node_may_fail_only_on_a_key_that_holds_nothing() {
     let refusing = |served, refused| asked(read_at(loaded(), served, "ABC"), "B", refused, false, 1200);

@@ -299,6 +299,15 @@ impl Targets {
         times.enumerate().filter_map(|(place, time)| Some((time?, place))).max().map(|(_, place)| place)
     }
 
+    /// Sends clients back to the node of the last change if nodes tell no roles,
+    /// since even a change that is rightly refused makes them try the next.
+    pub(super) fn return_to_last_changed(&self) {
+        let have_searched = self.leaders.are_unknowable() && self.leaders.believed().is_some();
+        if let Some(place) = self.last_changed().filter(|_| have_searched) {
+            self.leaders.hinted(place);
+        }
+    }
+
     /// Forgets all operations, and takes `ops` of `load` for those that clients have performed. For a node that has been given the
     /// files of another run.
     pub fn recall(&self, load: &Load, ops: &[Op]) {

@@ -110,6 +110,7 @@ pub async fn look_for_leader(
     if finals.is_empty() {
         return false;
     }
+    targets.return_to_last_changed();
     // The heal may have deposed it since it last told its role.
     let told = leaders.leader().filter(|leader| leaders.claims()[*leader].0.is_some());
     if let Some(mut prober) = told.and_then(|leader| Prober::new(targets, plan.clients(), leader)) {
@@ -171,6 +172,9 @@ pub async fn change_on(
             turns.push_back(node);
             tokio::time::sleep(RETRY_INTERVAL).await;
         }
+    }
+    if stalled.contains(&None) {
+        targets.return_to_last_changed();
     }
     targets.ended_clients.lock().insert(0, (session.stream, session.process));
 }

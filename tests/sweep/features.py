@@ -367,6 +367,8 @@ ROLES = [
     Feature("no-terms", 0.5, hides_terms, needs="roles", unless="leader-check"),
     Feature("untold-leader", 0.4, routes_to_untold_leader, needs="replicas", unless="roles grpc"),
     Feature("all-to-leader", 0.5, sets({"load.route": "leader"}), needs="to-leader untold-leader", unless="leaders-by-turns"),
+    # Nothing but the final reads could show a copy that is stale by turns, and these are not repeated.
+    Feature("only-final-reads", 0.3, sets({"load.mix": {"put": 1}}), needs="custom", unless="stale"),
 ]
 
 

@@ -73,12 +73,12 @@ fn tails<'h>(run: &Run<'h>, to_leader: &[String]) -> Vec<Tail<'h>> {
         let (before, later) =
             changes.split_at(changes.iter().rposition(|op| op.is_ok()).map_or(0, |at| at + 1));
         let is_at_standby =
-            before.last().filter(|_| are_all_routed).and_then(|last| ends_at_standby(run, to_leader, last));
+            are_all_routed && before.last().is_some_and(|last| ends_at_standby(run, to_leader, last));
         // The user's own operations may be refused for good, as when all seats are sold, but not just from a fault on, nor for
         // want of a leader.
         let refused = before.iter().filter(|op| op.outcome == Outcome::Fail);
         let may_refuse = load.custom.is_some()
-            && is_at_standby != Some(true)
+            && !is_at_standby
             && refused.chain(later.first()).any(|op| !is_disturbed(history, op, GRACE_NS));
         let is_owed = |op: &&Op| {
             // A node that may stay away must not keep the lead, as clients then have no other.
@@ -92,8 +92,7 @@ fn tails<'h>(run: &Run<'h>, to_leader: &[String]) -> Vec<Tail<'h>> {
         // So is a vain search for another leader, as a standby could serve the final reads.
         let lacks_leader = are_all_routed
             && last.is_some_and(|last| {
-                owed.clone().any(|op| op.node != last.node)
-                    || is_at_standby.unwrap_or_else(|| needs_change(run, last))
+                owed.clone().any(|op| op.node != last.node) || is_at_standby || needs_change(run, last)
             });
         let failed: Vec<&Op> =
             owed.filter(|op| op.returned_ns.is_some_and(|ns| calm.is_undisturbed(op, 0, ns))).collect();
@@ -117,21 +116,24 @@ fn tails<'h>(run: &Run<'h>, to_leader: &[String]) -> Vec<Tail<'h>> {
     std::iter::once(of_cluster).chain(of_nodes).collect()
 }
 
-/// Whether the reads after the heal and after the `last` change have ended at a standby. `None`: there are none. Final reads count
-/// only if there are no others, as no change can be tried after them.
-fn ends_at_standby(run: &Run, to_leader: &[String], last: &Op) -> Option<bool> {
+/// Whether the reads after the heal and after the `last` change have ended at a standby. Final reads count only if there are no
+/// others, as no change can be tried after them.
+fn ends_at_standby(run: &Run, to_leader: &[String], last: &Op) -> bool {
     let history = run.history;
-    let since_ns = history.phase_began_ns(Phase::Heal)?.max(last.end_ns());
+    let since_ns = history.phase_began_ns(Phase::Heal).unwrap_or(u64::MAX).max(last.end_ns());
     let later = history.ops.iter().rev().take_while(|op| op.invoked_ns >= since_ns);
     let mut reads = later.filter(|op| is_routed(op, to_leader) && !run.load.is_change(op));
     let settle_ns = began_ns(history).unwrap_or(u64::MAX);
-    let read = reads.clone().find(|op| op.invoked_ns < settle_ns).or_else(|| reads.next())?;
-    Some(read.node.as_deref().is_some_and(|node| !may_lead(run, to_leader, node)))
+    let read = reads.clone().find(|op| op.invoked_ns < settle_ns).or_else(|| reads.next());
+    read.and_then(|op| op.node.as_deref()).is_some_and(|node| !may_lead(run, to_leader, node))
 }
 
 /// Whether only a change can show that there is still a leader after the `last` one. A custom load may have no read to repeat.
 fn needs_change(run: &Run, last: &Op) -> bool {
+    let settle_ns = began_ns(run.history).unwrap_or(u64::MAX);
+    let mut of_load = run.history.ops.iter().filter(|op| op.is_load() && op.invoked_ns < settle_ns);
     run.load.custom.is_some()
+        && of_load.all(|op| run.load.is_change(op))
         && run.history.lives.len() > 1
         && run.history.faults.iter().any(|fault| fault.ended_ns > Some(last.invoked_ns))
 }

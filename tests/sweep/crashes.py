@@ -40,6 +40,23 @@ CHECKERS = {
     # With it no search may pass. Flawed engines do not get it, as a second crash and a control need a state that has passed.
     "gives-up": """cat >/dev/null; echo '{"violations":[],"judged":1,"unknown":"It gave up."}'""",
 }
+# Each flaw has to be found within so many recoveries. A limit of time would depend on how busy the machine is.
+RECOVERIES = 2500
+
+
+def search(command: list[str], folder: str) -> subprocess.CompletedProcess[str]:
+    return subprocess.run(command, cwd=folder, capture_output=True, text=True, check=False)
+
+
+def search_for_flaw(command: list[str], folder: str) -> subprocess.CompletedProcess[str]:
+    """Resumes the search for as long as it finds nothing and has recoveries left."""
+    left = RECOVERIES
+    while True:
+        ended = search([*command, "--for=3m", "--json"], folder)
+        recoveries = json.loads(ended.stdout)["recoveries"] if ended.returncode == 0 else 0
+        left -= recoveries
+        if not recoveries or left <= 0:
+            return ended
 
 
 def perform(binary: str, seed: int) -> bool:
@@ -96,9 +113,9 @@ def perform(binary: str, seed: int) -> bool:
         Path(folder, "engine.toml").write_text(workload)
         if plan["checker"]:
             Path(folder, "mine.sh").write_text(CHECKERS[str(plan["checker"])])
-        flags = ["--for=10s" if flaw == "none" else "--for=3m", *(["--errors"] if plan["errors"] else [])]
+        flags = ["--errors"] if plan["errors"] else []
         command = [binary, "crash", "engine.toml", f"--seed={seed}", "--jobs=1", "--fail-fast", "--quiet", *flags]
-        ended = subprocess.run(command, cwd=folder, capture_output=True, text=True, check=False)
+        ended = search([*command, "--for=10s"], folder) if flaw == "none" else search_for_flaw(command, folder)
     # A busy machine may leave a right engine too little time for a verdict.
     is_late = ended.returncode == 3 and "not every state" not in ended.stdout
     expected = 1 if flaw != "none" else 3 if plan["checker"] == "gives-up" else 0

@@ -125,7 +125,7 @@ fn ends_at_standby(run: &Run, to_leader: &[String], last: &Op) -> bool {
     let mut reads = later.filter(|op| is_routed(op, to_leader) && !run.load.is_change(op));
     let settle_ns = began_ns(history).unwrap_or(u64::MAX);
     let read = reads.clone().find(|op| op.invoked_ns < settle_ns).or_else(|| reads.next());
-    read.and_then(|op| op.node.as_deref()).is_some_and(|node| !may_lead(run, to_leader, node))
+    read.and_then(|op| op.node.as_deref()).is_some_and(|node| !may_lead(history, run.load, to_leader, node))
 }
 
 /// Whether only a change can show that there is still a leader after the `last` one. A custom load may have no read to repeat.

@@ -147,7 +147,7 @@ impl<'r, 'h> Finals<'r, 'h> {
     /// Whether `ops` were served by a node that may lead.
     fn has_leader_served(&self, ops: &[&'h Op]) -> bool {
         let is_taken = |op: &&Op| op.is_ok() && self.run.load.is_change(op);
-        let may_lead = |node: &str| may_lead(self.run, &self.ending.to_leader, node);
+        let may_lead = |node: &str| may_lead(self.run.history, self.run.load, &self.ending.to_leader, node);
         let has_served = |own: &[&Op]| own.iter().any(|op| op.is_ok()) && self.answered(None, own).is_ok();
         let by_node = grouped(ops.iter().copied(), |op| op.node.as_deref());
         // A follower that takes a change has passed it on.

@@ -1,7 +1,6 @@
 //! Which failures a node's role explains. Nearly every node follows at some time, so that alone is no excuse.
 
 use super::followers::{defers_to_leader, is_routed, names_another};
-use crate::Run;
 use histories::history::hash::{FastMap, FastSet};
 use histories::history::{History, Op};
 use loads::Load;
@@ -84,9 +83,8 @@ impl<'h> Roles<'h> {
 
 /// Whether `node` may lead in the end, by what it said last or by having taken the last change. `to_leader`: the operations that
 /// clients send to the leader.
-pub(crate) fn may_lead(run: &Run, to_leader: &[String], node: &str) -> bool {
-    let history = run.history;
-    let last_change = history.ops.iter().rfind(|op| op.is_ok() && run.load.is_change(op));
+pub(crate) fn may_lead(history: &History, load: &Load, to_leader: &[String], node: &str) -> bool {
+    let last_change = history.ops.iter().rfind(|op| op.is_ok() && load.is_change(op));
     let shows_lead = |op: &Op| match told(history, op) {
         Some(role) => Some(role == LEADER),
         None if names_another(op) => Some(false),

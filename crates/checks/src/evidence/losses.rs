@@ -32,8 +32,9 @@ pub(super) fn entry(run: &Run, decided: &[&Check]) -> Option<Entry> {
             key => changed.get(key).or(changed.get(&None)).copied(),
         })
     };
+    let informs = informs(history);
     let shown = |op: &Op| {
-        let mut judges = of_values.iter().filter(|check| judges(run, check, op));
+        let mut judges = of_values.iter().filter(|check| shows_state(run, check, op) && informs(check, op));
         // Sessions go on with the keys of their time, and a lock cannot be read while it is held.
         let is_any_key = |check: &Check| check.across_nodes.is_some() || run.load.last_call.is_some();
         let change =
@@ -104,8 +105,9 @@ fn has_outlasted(run: &Run, checks: &[&Check], edges: &[u64]) -> bool {
     let tells = |check: &Check, op: &Op| {
         may_be_empty || check.plain.is_none_or(|plain| plain.reads_latest) || (load.shows_change)(op)
     };
+    let informs = informs(history);
     history.ops.iter().rev().any(|op| {
-        checks.iter().any(|check| judges(run, check, op) && tells(check, op))
+        checks.iter().any(|check| shows_state(run, check, op) && informs(check, op) && tells(check, op))
             && (op.snapshot.is_some()
                 || keys(run, op, false)
                     .iter()
@@ -122,11 +124,11 @@ fn can_destroy(run: &Run, fault: &Fault) -> bool {
         || !run.backend.has(Capability::Processes)
 }
 
-/// Whether `op` shows the state, and `check` is given it.
-fn judges(run: &Run, check: &Check, op: &Op) -> bool {
+/// Whether `op` shows the state in a form that `check` can read.
+fn shows_state(run: &Run, check: &Check, op: &Op) -> bool {
     let (load, spec) = (run.load, run.load.spec(&op.f));
     let is_model = || run.checkers.iter().any(|own| own.name == check.name && own.role != Role::Checker);
-    let shows_state = match load.custom {
+    match load.custom {
         _ if op.snapshot.is_some() => !is_model(),
         // Where every operation changes something, each answer may tell of the state too.
         Some(declared) => {
@@ -135,6 +137,5 @@ fn judges(run: &Run, check: &Check, op: &Op) -> bool {
                 || load.ops.iter().all(|op| op.mutates())
         }
         None => spec.has_output() || (load.shows_change)(op),
-    };
-    shows_state && informs(run.history, check, op)
+    }
 }

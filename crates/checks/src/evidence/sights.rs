@@ -1,7 +1,10 @@
 //! What each check must see ([`Check::must_see`]).
 
+use std::cell::LazyCell;
+
 use super::{Because, Entry};
 use crate::{Check, CheckResult, Run, Sight, Verdict, WhyUnknown, plain};
+use histories::history::hash::FastSet;
 use histories::history::{History, Op, Phase};
 
 /// `None`: the check judges only processes.
@@ -59,27 +62,29 @@ impl Sight {
 }
 
 fn answer_after(history: &History, check: &Check, ns: u64) -> Option<u64> {
-    let answer = history.ops.iter().find(|op| op.end_ns() > ns && informs(history, check, op));
+    let informs = informs(history);
+    let answer = history.ops.iter().find(|op| op.end_ns() > ns && informs(check, op));
     let delivery = || history.deliveries.iter().find(|delivery| delivery.time_ns > ns);
     let is_of_operations = check.plain.is_some() || check.across_nodes.is_some();
     answer.map(|op| op.index).or_else(|| delivery().filter(|_| !is_of_operations).map(|it| it.index))
 }
 
-/// Whether `check` learns anything from the answer to `op`.
-pub(super) fn informs(history: &History, check: &Check, op: &Op) -> bool {
+/// Returns a test of whether a check learns anything from the answer to an operation.
+pub(super) fn informs(history: &History) -> impl Fn(&Check, &Op) -> bool {
+    let [heal_ns, settle_ns] =
+        [Phase::Heal, Phase::Settle].map(|it| history.phase_began_ns(it).unwrap_or(u64::MAX));
     // The clients that begin after the heal have written nothing, so no session guarantee binds their reads.
-    let is_before = |op: &Op, phase| history.phase_began_ns(phase).is_none_or(|ns| op.invoked_ns < ns);
-    let is_of_session = || {
-        let mut of_load =
-            history.ops.iter().take_while(|it| is_before(it, Phase::Heal)).filter(|it| it.is_load());
-        is_before(op, Phase::Settle)
-            && (is_before(op, Phase::Heal) || of_load.any(|it| it.process == op.process))
-    };
-    op.is_ok()
-        && match check.plain.or_else(|| plain::registration(check.across_nodes?.name)) {
-            Some(plain) => {
-                op.is_load() && plain.is_informed_by(&op.f) && (check.plain.is_some() || is_of_session())
+    let of_load = history.ops.iter().take_while(move |op| op.invoked_ns < heal_ns).filter(|op| op.is_load());
+    let sessions = LazyCell::new(|| of_load.map(|op| op.process).collect::<FastSet<_>>());
+    move |check, op| {
+        let is_of_session =
+            || op.invoked_ns < settle_ns && (op.invoked_ns < heal_ns || sessions.contains(&op.process));
+        op.is_ok()
+            && match check.plain.or_else(|| plain::registration(check.across_nodes?.name)) {
+                Some(plain) => {
+                    op.is_load() && plain.is_informed_by(&op.f) && (check.plain.is_some() || is_of_session())
+                }
+                None => op.is_load() || op.snapshot.is_some(),
             }
-            None => op.is_load() || op.snapshot.is_some(),
-        }
+    }
 }

@@ -48,15 +48,15 @@ def search(command: list[str], folder: str) -> subprocess.CompletedProcess[str]:
     return subprocess.run(command, cwd=folder, capture_output=True, text=True, check=False)
 
 
-def search_for_flaw(command: list[str], folder: str) -> subprocess.CompletedProcess[str]:
-    """Resumes the search for as long as it finds nothing and has recoveries left."""
-    left = RECOVERIES
+def search_for_flaw(command: list[str], folder: str) -> tuple[subprocess.CompletedProcess[str], int]:
+    """Resumes the search for as long as it finds nothing and has recoveries left. Also returns how many it has used."""
+    used = 0
     while True:
         ended = search([*command, "--for=3m", "--json"], folder)
-        recoveries = json.loads(ended.stdout)["recoveries"] if ended.returncode == 0 else 0
-        left -= recoveries
-        if not recoveries or left <= 0:
-            return ended
+        recoveries = json.loads(ended.stdout)["recoveries"] if ended.returncode in (0, 1) else 0
+        used += recoveries
+        if ended.returncode or not recoveries or used >= RECOVERIES:
+            return ended, used
 
 
 def perform(binary: str, seed: int) -> bool:
@@ -115,13 +115,14 @@ def perform(binary: str, seed: int) -> bool:
             Path(folder, "mine.sh").write_text(CHECKERS[str(plan["checker"])])
         flags = ["--errors"] if plan["errors"] else []
         command = [binary, "crash", "engine.toml", f"--seed={seed}", "--jobs=1", "--fail-fast", "--quiet", *flags]
-        ended = search([*command, "--for=10s"], folder) if flaw == "none" else search_for_flaw(command, folder)
+        ended, used = (search([*command, "--for=10s"], folder), 0) if flaw == "none" else search_for_flaw(command, folder)
     # A busy machine may leave a right engine too little time for a verdict.
     is_late = ended.returncode == 3 and "not every state" not in ended.stdout
     expected = 1 if flaw != "none" else 3 if plan["checker"] == "gives-up" else 0
     is_right = ended.returncode == expected or expected == 0 and is_late
     report = "" if is_right else f"\n{workload}\n{ended.stdout}{ended.stderr}"
-    print(f"{'ok   ' if is_right else 'WRONG'} seed {seed}, flaw {flaw}, exit code {ended.returncode}: {plan}{report}", flush=True)
+    after = f" after {used} recoveries" if used else ""
+    print(f"{'ok   ' if is_right else 'WRONG'} seed {seed}, flaw {flaw}, exit code {ended.returncode}{after}: {plan}{report}", flush=True)
     return is_right
 
 

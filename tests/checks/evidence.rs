@@ -169,6 +169,20 @@ fn custom_changes_may_be_refused_for_good_only_while_the_leader_serves() {
 }
 
 #[test]
+fn a_custom_load_without_reads_goes_on_if_a_fault_has_outlasted_its_last_change() {
+    let book = json!({"name": "book", "key": true, "read_only": false, "input": "none"});
+    let custom = json!({"operations": [book], "setup": [], "final": []});
+    for (ms, must_write) in [(100, true), (700, false)] {
+        let contract = json!({"nodes": NODES, "load": "custom", "custom": custom}).to_string();
+        let build = Build { contract, ..history("disk") }.restart("B", 500, 600);
+        let build = answered(build, "A", ("book", "k1"), r#""type":"ok""#, ms);
+        let mut record = RunRecord::read_from(build.text().as_bytes(), Path::new("h"), None).unwrap();
+        let stalled = evidence::stalled(&Run::prepared(&mut record), &["book".into()]);
+        assert_eq!(stalled, Vec::from_iter(must_write.then_some(None)), "{ms}");
+    }
+}
+
+#[test]
 fn a_node_may_fail_only_on_a_key_that_holds_nothing() {
     let refusing = |served, refused| asked(read_at(loaded(), served, "ABC"), "B", refused, false, 1200);
     assert_eq!(open(&ended(refusing("k1", "k2"), json!({}))), []);

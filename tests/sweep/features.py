@@ -354,6 +354,13 @@ def hides_terms(plan: Plan) -> None:
     del plan.protocol["status"]["term"]
 
 
+def election_at_heal(plan: Plan) -> None:
+    plan.workload["load.route"] = "leader"
+    plan.store.update(election_s=1, reads_need_leader=plan.workload["seed"] % 2 == 0)
+    if not plan.has("from-heal"):
+        from_heal(plan)
+
+
 ROLES = [
     Feature("roles", 0.6, tells_roles, needs="replicas", unless="grpc"),
     Feature("leader-check", 0.7, sets({"checks.leader": "required"}), needs="roles", unless="set counter queue bank txn unique-ids custom"),
@@ -369,6 +376,15 @@ ROLES = [
     Feature("all-to-leader", 0.5, sets({"load.route": "leader"}), needs="to-leader untold-leader", unless="leaders-by-turns"),
     # Nothing but the final reads could show a copy that is stale by turns, and these are not repeated.
     Feature("only-final-reads", 0.3, sets({"load.mix": {"put": 1}}), needs="custom", unless="stale"),
+    # Other flaws would begin the election early. Queues and ids have no reads.
+    Feature(
+        "election-at-heal",
+        0.6,
+        election_at_heal,
+        needs="to-leader",
+        unless="from-mid-load from-last-second from-restart read-only leaders-by-turns leader-check queue unique-ids",
+    ),
+    Feature("endless-election", 0.5, lambda p: p.store.update(election_s=1e9, reads_need_leader=False), needs="election-at-heal"),
 ]
 
 
@@ -395,7 +411,7 @@ SPELLINGS = [
     Feature("kill-by-name", 0.3, kill_by_name, needs="kill right-down-until-heal from-restart", unless="host compose"),
     Feature("directed-faults", 0.2, directed_faults, needs=" ".join(it.name for it in FAULTS if it.name != "chaos"), unless="external"),
     Feature("directed-operations", 0.2, directed_operations, unless="external compose"),
-    Feature("after-heal", 0.5, sets({"director.after-heal": "5s"}), needs="directed-faults directed-operations", unless="from-heal"),
+    Feature("after-heal", 0.5, sets({"director.after-heal": "5s"}), needs="directed-faults directed-operations", unless="from-heal election-at-heal"),
     Feature("included", 0.2, lambda p: None),
 ]
 

@@ -53,6 +53,11 @@ class Flaw:
         if self.load_s() >= self.settings.get("moment_s", float("inf")):
             self.note("on")
 
+    def has_no_leader(self) -> bool:
+        """An election begins with `on`, also in a right store. Only a flawed one never ends it."""
+        has_begun = "election_s" in self.settings and self.noted("on")
+        return has_begun and time.time() - os.path.getmtime(self.path("on")) < self.settings["election_s"]
+
     def refuses(self, changes: bool) -> bool:
         """Does not return if the node hangs or exits."""
         if self.due("hangs", "refuses", "exits") or (self.due("exits-once") and not self.noted(f"{self.node}.struck")):

@@ -112,6 +112,8 @@ class Node:
         turn = int(self.flaw.load_s() / TERM_S) if len(leaders) > 1 else 0
         leader = node if node == self.settings.get("usurper") else leaders[turn % len(leaders)]
         term = {} if self.settings.get("hides_terms") else {"term": turn + 1}
+        if self.flaw.has_no_leader():
+            return {"type": "ok", "value": term, "role": "follower"}
         return {"type": "ok", "value": {"leader": leader, **term}, "role": "leader" if leader == node else "follower"}
 
     def answer(self, op: Json) -> Json:
@@ -127,6 +129,8 @@ class Node:
             self.flaw.see_change()
         begin_s, end_s = self.settings.get("busy_s", (0, 0))
         if self.flaw.refuses(changes) or time.monotonic() < self.serves_from or begin_s < self.flaw.load_s() < end_s:
+            return REFUSAL
+        if self.flaw.has_no_leader() and (changes or self.settings["reads_need_leader"]):
             return REFUSAL
         if changes and self.role == "replica" and self.settings.get("standbys"):
             return {**REFUSAL, "leader": self.settings["holder"]}

@@ -155,6 +155,11 @@ impl Load {
         Drawer::new(self.ops, declared, settings).each(&reads, keys)
     }
 
+    /// Whether its final operations only read. Queues and consumers move on by being read, and deliveries are not read at all.
+    pub fn has_repeatable_finals(&self) -> bool {
+        self.replica.is_shown() && self.replica != Replica::Deliveries || self.has_transactions()
+    }
+
     /// Its operation of this name.
     pub fn op(&self, name: &str) -> Option<&'static OpSpec> {
         self.ops.iter().copied().find(|op| op.name == name)

@@ -17,7 +17,7 @@ use crate::run::commands::same_versions;
 use crate::run::context::RunContext;
 use crate::run::so_far::recorded;
 use checks::{Need, Run, evidence};
-use clients::load::{Extent, FinalOperations, Plan, Route, Subscribers, change_on, look_for_leader};
+use clients::load::{Extent, FinalOperations, FirstReads, Plan, Route, Subscribers, change_on};
 use histories::history::Phase;
 use histories::history::ending::Ending;
 use histories::history::model::{Agreement, Settled};
@@ -27,7 +27,6 @@ use workload::{Settle, Workload};
 
 /// The shortest pause between two attempts at a final operation.
 const RETRY: Duration = Duration::from_millis(200);
-const READ_ON: Duration = Duration::from_secs(1);
 
 pub struct LastLook<'a> {
     pub workload: &'a Workload,
@@ -51,9 +50,6 @@ impl LastLook<'_> {
         if self.is_thorough {
             self.change_on().await;
         }
-        if load.custom.is_some() && self.is_thorough {
-            self.read_on().await;
-        }
         shared.phase(Phase::Settle);
         let (members, streak) = (self.members(), Cell::new(Streak::default()));
         let waiting = SettleWait::new(workload.settle, &members, shared, &self.cut_short);
@@ -66,11 +62,8 @@ impl LastLook<'_> {
         };
         let mut patience = Settle { after: None, ..workload.settle };
         if has_replicas {
-            // Queues and consumers move on by being read, and deliveries are not read at all.
-            let is_repeatable =
-                load.replica.is_shown() && load.replica != Replica::Deliveries || load.has_transactions();
-            let waiting =
-                SettleWait { streak: (self.is_thorough && is_repeatable).then_some(&streak), ..waiting };
+            let is_repeated = self.is_thorough && load.has_repeatable_finals();
+            let waiting = SettleWait { streak: is_repeated.then_some(&streak), ..waiting };
             let began = healed.elapsed();
             let settled = settle(&waiting, workload, self.plan, self.subscribers).await?;
             self.record(settled, began);
@@ -125,23 +118,32 @@ impl LastLook<'_> {
     /// A client writes after the heal only where changes have stalled, as a write may overwrite a loss, or wake a replication that
     /// is stuck.
     async fn change_on(&self) {
-        let (targets, Settle { within, after, at_most, .. }) = (&self.shared.targets, self.workload.settle);
-        let (keys, began) = (written_keys(self.shared, self.plan), Instant::now());
-        let has_read_enough = || (self.cut_short)() || began.elapsed() >= READ_ON;
-        let has_looked = look_for_leader(self.plan, targets, &keys, has_read_enough).await;
-        let until = Instant::now() + within.max(after.unwrap_or_default()).min(at_most);
-        let is_over = || (self.cut_short)() || Instant::now() >= until;
+        let (plan, targets) = (self.plan, &self.shared.targets);
+        let mut reads = FirstReads::of(plan, targets, || written_keys(self.shared, plan)).await;
+        reads.look(self.cut_short).await;
+        let Some(stalled) = self.stalled(&reads) else { return };
+        reads.complete(self.patience()).await;
+        let is_over = self.patience();
+        change_on(plan, targets, stalled, &is_over).await;
         // The search for any node that takes a change may show that another one has stalled.
-        for _ in 0..2 {
-            let record =
-                (has_looked || targets.has_last_change_failed()).then(|| recorded(&self.shared.recorder));
-            let Some(mut record) = record.flatten() else { return };
-            let stalled = evidence::stalled(&Run::prepared(&mut record), &self.to_leader());
-            if stalled.is_empty() {
-                return;
-            }
-            change_on(self.plan, targets, stalled, is_over).await;
+        if let Some(stalled) = self.stalled(&reads) {
+            change_on(plan, targets, stalled, &is_over).await;
         }
+        reads.look_after_stall(self.cut_short).await;
+    }
+
+    /// The nodes that have to take a change, if any. The history is read only if it can show one.
+    fn stalled(&self, reads: &FirstReads) -> Option<Vec<Option<String>>> {
+        let is_possible = reads.seek_leader || self.shared.targets.has_last_change_failed();
+        let mut record = is_possible.then(|| recorded(&self.shared.recorder))??;
+        Some(evidence::stalled(&Run::prepared(&mut record), &self.to_leader())).filter(|it| !it.is_empty())
+    }
+
+    /// Tells whether a step that begins now has had its time.
+    fn patience(&self) -> impl Fn() -> bool {
+        let Settle { within, after, at_most, .. } = self.workload.settle;
+        let until = Instant::now() + within.max(after.unwrap_or_default()).min(at_most);
+        move || (self.cut_short)() || Instant::now() >= until
     }
 
     /// The operations that clients send to the leader.
@@ -153,15 +155,6 @@ impl LastLook<'_> {
             .filter(|f| load.route(f) == Route::Leader)
             .map(str::to_owned)
             .collect()
-    }
-
-    /// Lets the reads of a custom load go on for a moment. Its final ones cannot be repeated to catch a node that is right only by
-    /// turns, as a checker may count on each to succeed once at a node.
-    async fn read_on(&self) {
-        let mut reads = FinalOperations::new(self.plan, &self.shared.targets, Extent::Thorough);
-        reads.begin(&self.plan.reads(&written_keys(self.shared, self.plan)));
-        let until = Instant::now() + READ_ON;
-        reads.round(&|| (self.cut_short)() || Instant::now() >= until).await;
     }
 
     /// All keys are read if a check judges what clients read. The others have the snapshots, so each node only has to serve.

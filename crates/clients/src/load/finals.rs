@@ -75,6 +75,16 @@ pub struct FinalOperations {
 
 impl FinalOperations {
     pub fn new(plan: &Arc<Plan>, targets: &Arc<Targets>, extent: Extent) -> Self {
+        Self::at(targets.members().into_iter().take(targets.separate_nodes()), plan, targets, extent)
+    }
+
+    /// With clients only for the nodes with the indices `places`.
+    pub(super) fn at(
+        places: impl IntoIterator<Item = usize>,
+        plan: &Arc<Plan>,
+        targets: &Arc<Targets>,
+        extent: Extent,
+    ) -> Self {
         let finisher = |place| Finisher {
             place,
             session: session(plan, targets, place),
@@ -85,9 +95,23 @@ impl FinalOperations {
             is_referred: false,
         };
         Self {
-            finishers: targets.members().into_iter().take(targets.separate_nodes()).map(finisher).collect(),
+            finishers: places.into_iter().map(finisher).collect(),
             task: Task { plan: Arc::clone(plan), targets: Arc::clone(targets), extent, invokes: Vec::new() },
         }
+    }
+
+    pub(super) fn begin_new_sessions(&mut self) {
+        self.finishers.iter_mut().for_each(|finisher| finisher.session.begin_anew());
+    }
+
+    /// Whether a client has an operation left that no node has served.
+    pub(super) fn has_unserved(&self) -> bool {
+        self.finishers.iter().any(|finisher| finisher.has_unserved(&self.task))
+    }
+
+    /// Whether a client has an operation left that it has tried in vain.
+    pub(super) fn has_failed(&self) -> bool {
+        self.finishers.iter().flat_map(|finisher| &finisher.queue).any(|(_, has_failed)| *has_failed)
     }
 
     /// Gives up what is left, and begins with `invokes`.
@@ -110,9 +134,7 @@ impl FinalOperations {
         let served: u64 = self.finishers.iter().map(|finisher| finisher.served).sum();
         let mut progress = Progress { served, ..Progress::default() };
         for finisher in self.finishers.iter().filter(|finisher| !finisher.queue.is_empty()) {
-            let is_unserved = |(at, _): &(usize, bool)| !task.invokes[*at].1.get();
-            let is_needed =
-                served == 0 || task.extent != Extent::Sample && finisher.queue.iter().any(is_unserved);
+            let is_needed = served == 0 || task.extent != Extent::Sample && finisher.has_unserved(task);
             match finisher.served {
                 _ if finisher.is_referred && !is_needed => {}
                 0 => progress.silent += 1,
@@ -124,6 +146,10 @@ impl FinalOperations {
 }
 
 impl Finisher {
+    fn has_unserved(&self, task: &Task) -> bool {
+        self.queue.iter().any(|(at, _)| !task.invokes[*at].1.get())
+    }
+
     async fn round(&mut self, task: &Task, is_over: &impl Fn() -> bool) {
         let mut refusals = 0;
         for _ in 0..self.queue.len() {

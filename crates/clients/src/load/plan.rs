@@ -231,8 +231,16 @@ impl Plan {
 
     /// Each read that clients perform under the load, on each of `keys`.
     pub fn reads(&self, keys: &[Arc<str>]) -> Vec<Invoke> {
-        let drawn: Vec<_> = self.mix.iter().filter(|(_, weight)| *weight > 0).map(|(op, _)| *op).collect();
-        self.spec.kind.reads_of(&self.settings(0), keys, &drawn)
+        self.spec.kind.reads_of(&self.settings(0), keys, &Vec::from_iter(self.drawn()))
+    }
+
+    /// The operations of the mix that have a weight.
+    pub(super) fn drawn(&self) -> impl Iterator<Item = &'static OpSpec> {
+        self.mix.iter().filter(|(_, weight)| *weight > 0).map(|(op, _)| *op)
+    }
+
+    pub(super) fn route(&self, op: &OpSpec) -> Route {
+        self.spec.route(op.name)
     }
 
     pub(super) fn kind(&self) -> &'static loads::Load {

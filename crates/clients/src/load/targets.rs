@@ -482,6 +482,21 @@ mod tests {
     use super::*;
 
     #[test]
+    fn clients_that_had_to_search_return_to_the_node_of_the_last_change() {
+        let folder = tempfile::tempdir().unwrap();
+        let recorder = Recorder::create(folder.path().join("history.jsonl")).unwrap();
+        let nodes = ["A", "B"].map(|id| (id.to_owned(), NodeRoute::Net(Address::named(id, 80))));
+        let protocol = Protocol::load("lab2", Path::new("")).unwrap();
+        let targets = Targets::new(protocol, recorder, &nodes, Duration::from_secs(1), None);
+        targets.list[0].last_changes.lock()[1] = Some(Instant::now());
+        targets.return_to_last_changed();
+        assert_eq!(targets.leaders.believed(), None);
+        targets.leaders.hinted(1);
+        targets.return_to_last_changed();
+        assert_eq!(targets.leaders.believed(), Some(0));
+    }
+
+    #[test]
     fn among_given_addresses_with_one_port_the_host_of_a_hint_counts() {
         let folder = tempfile::tempdir().unwrap();
         let recorder = Recorder::create(folder.path().join("history.jsonl")).unwrap();

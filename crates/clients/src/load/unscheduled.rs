@@ -8,16 +8,14 @@ use tokio::sync::watch;
 
 use super::clock::LoadClock;
 use super::plan::{Plan, Planned};
-use super::probe::Prober;
 use super::session::Session;
 use super::spec::Route;
 use super::targets::Targets;
-use crate::client::Answer;
 use histories::history::{Outcome, Value};
-use loads::{Effect, Invoke, Replica};
+use loads::{Effect, Invoke};
 
 /// The time between two attempts at an operation.
-const RETRY_INTERVAL: Duration = Duration::from_millis(100);
+pub(super) const RETRY_INTERVAL: Duration = Duration::from_millis(100);
 /// How many operations are drawn in search of a change. The mix may have none.
 const MAX_DRAWS: usize = 1_000;
 
@@ -86,54 +84,6 @@ pub async fn write_one(
         }
     }
     false
-}
-
-/// Puts into the history where reads of `keys` end up now, until it `is_over`. A final read that the leader refuses is sent on to a
-/// standby, and it is then too late to try a change. Returns false, and does nothing, if final operations cannot be sent on.
-pub async fn look_for_leader(
-    plan: &Arc<Plan>,
-    targets: &Arc<Targets>,
-    keys: &[Arc<str>],
-    is_over: impl Fn() -> bool,
-) -> bool {
-    let Some(place) = targets.last_changed().filter(|_| targets.separate_nodes() > 1) else { return false };
-    let (load, leaders, place) = (plan.kind(), &targets.leaders, targets.member_for(place));
-    // Other replicas are read at each node.
-    if load.replica != Replica::Values && !load.has_transactions() && load.custom.is_none() {
-        return false;
-    }
-    let routed = |invokes: Vec<Invoke>| {
-        let planned = invokes.into_iter().map(|invoke| plan.unscheduled(invoke, place));
-        Vec::from_iter(planned.filter(|it| it.route == Route::Leader))
-    };
-    let finals = routed(plan.last_ops(keys));
-    if finals.is_empty() {
-        return false;
-    }
-    targets.return_to_last_changed();
-    // The heal may have deposed it since it last told its role.
-    let told = leaders.leader().filter(|leader| leaders.claims()[*leader].0.is_some());
-    if let Some(mut prober) = told.and_then(|leader| Prober::new(targets, plan.clients(), leader)) {
-        prober.status().await;
-    }
-    // A checker may count on each custom final operation to succeed once at a node.
-    let reads = if load.custom.is_some() { routed(plan.reads(keys)) } else { finals };
-    let mut session = session(plan, targets, place);
-    // The final reads have other connections, and so are no part of this session.
-    session.begin_anew();
-    // All keys are read, the newest first, since the change that may follow could overwrite a loss.
-    for read in reads.iter().rev() {
-        let has_failed = |answer: &Option<Answer>| answer.as_ref().is_none_or(|it| it.outcome != Outcome::Ok);
-        let mut answer = session.perform(read, true).await;
-        // After a timeout, it is only the next attempt that goes to another node.
-        if has_failed(&answer) {
-            answer = session.perform(read, true).await;
-        }
-        if has_failed(&answer) || is_over() {
-            break;
-        }
-    }
-    true
 }
 
 /// Lets the first client of a load that has ended go on with its changes, until one has succeeded at each of the nodes that

@@ -113,7 +113,7 @@ class Node:
         leader = node if node == self.settings.get("usurper") else leaders[turn % len(leaders)]
         term = {} if self.settings.get("hides_terms") else {"term": turn + 1}
         if self.flaw.has_no_leader():
-            return {"type": "ok", "value": term, "role": "follower"}
+            return {"type": "ok", "value": {"leader": None, **term}, "role": "follower"}
         return {"type": "ok", "value": {"leader": leader, **term}, "role": "leader" if leader == node else "follower"}
 
     def answer(self, op: Json) -> Json:

@@ -92,12 +92,18 @@ pub fn render(rows: &[SelftestRow], style: &Style) -> String {
         })
         .collect();
     let mut headers = vec!["", "bug", "workload", "found", "cause", "checks"];
-    if !style.fits(&headers, &cells) {
-        // A second table could not be read by the first column, which only has the outcome.
-        headers.splice(1..3, ["bug, and workload"]);
+    // A second table could not be read by the first column, which only has the outcome. So cells move below the bug's name.
+    for (column, header) in [(2, "bug, and workload"), (4, "bug, workload and checks")] {
+        if style.fits(&headers, &cells) {
+            break;
+        }
+        headers.remove(column);
+        headers[1] = header;
         for row in &mut cells {
-            let workload = row.remove(2);
-            let _ = write!(row[1], "\n{workload}");
+            let moved = row.remove(column);
+            if !moved.is_empty() {
+                let _ = write!(row[1], "\n{moved}");
+            }
         }
     }
     let table = style.table(&headers, &cells, |column, text| match (column, text) {
@@ -188,6 +194,16 @@ mod tests {
         assert_eq!(json["rows"][2]["missed"], serde_json::json!([44]));
         let back: Vec<SelftestRow> = serde_json::from_value(json["rows"].clone()).unwrap();
         assert_eq!(back, rows());
+    }
+
+    #[test]
+    fn long_names_do_not_split_the_table() {
+        let mut rows = rows();
+        rows[2].workload = "pubsub/rare/after-acknowledgement".into();
+        rows[2].checks.insert("strict-serializable".into(), 2);
+        let text = render(&rows, &Style::PLAIN);
+        assert_eq!(text.matches('┌').count(), 1, "{text}");
+        assert!(text.contains("strict-serializable 2"), "{text}");
     }
 
     #[test]

@@ -41,7 +41,8 @@ CHECKERS = {
     "gives-up": """cat >/dev/null; echo '{"violations":[],"judged":1,"unknown":"It gave up."}'""",
 }
 # Each flaw has to be found within so many recoveries. A limit of time would depend on how busy the machine is.
-RECOVERIES = 2500
+# It is twice the most that any of 87 seeds needed.
+RECOVERIES = 1000
 
 
 def search(command: list[str], folder: str) -> subprocess.CompletedProcess[str]:

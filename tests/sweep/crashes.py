@@ -120,7 +120,7 @@ def perform(binary: str, seed: int) -> bool:
     # A busy machine may leave a right engine too little time for a verdict.
     is_late = ended.returncode == 3 and "not every state" not in ended.stdout
     expected = 1 if flaw != "none" else 3 if plan["checker"] == "gives-up" else 0
-    is_right = ended.returncode == expected or expected == 0 and is_late
+    is_right = ended.returncode == expected and used <= RECOVERIES or expected == 0 and is_late
     report = "" if is_right else f"\n{workload}\n{ended.stdout}{ended.stderr}"
     after = f" after {used} recoveries" if used else ""
     print(f"{'ok   ' if is_right else 'WRONG'} seed {seed}, flaw {flaw}, exit code {ended.returncode}{after}: {plan}{report}", flush=True)

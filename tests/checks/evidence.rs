@@ -45,8 +45,17 @@ fn ended(build: Build, ending: Json) -> Build {
     build.event(1900, "ending", None, &ending.to_string()).event(1901, "phase", None, "\"done\"")
 }
 
+fn record(build: &Build) -> RunRecord {
+    RunRecord::read_from(build.text().as_bytes(), Path::new("h"), None).unwrap()
+}
+
+fn stalled(build: &Build, to_leader: &[&str]) -> Vec<Option<String>> {
+    let to_leader = Vec::from_iter(to_leader.iter().map(ToString::to_string));
+    evidence::stalled(&Run::prepared(&mut record(build)), &to_leader)
+}
+
 fn results(build: &Build, check: &str) -> Results {
-    let mut record = RunRecord::read_from(build.text().as_bytes(), Path::new("h"), None).unwrap();
+    let mut record = record(build);
     let run = Run::prepared(&mut record);
     let results = Results::build(&run, judge([(check, CheckMode::Required)], &run), RunFacts::default());
     assert!(
@@ -118,9 +127,7 @@ fn a_leader_that_has_served_once_or_has_been_replaced_excuses_nobody() {
 fn clients_that_have_lost_their_leader_write_after_the_heal() {
     let stalled = |node, to_leader: &[&str]| {
         let build = loaded().restart("A", 500, 1000).write_as("fail", 1, node, ("k2", 8), "", [600, 610]);
-        let mut record = RunRecord::read_from(build.text().as_bytes(), Path::new("h"), None).unwrap();
-        let to_leader = Vec::from_iter(to_leader.iter().map(ToString::to_string));
-        evidence::stalled(&Run::prepared(&mut record), &to_leader)
+        stalled(&build, to_leader)
     };
     assert_eq!(stalled("B", &["read", "write"]), [None]);
     // Their final reads go to A in any case.
@@ -143,8 +150,7 @@ fn a_client_writes_after_the_heal_if_a_read_for_the_leader_ends_at_a_standby() {
             let answer = format!(r#""type":"ok","claim":{{"role":"{role}"}}"#);
             build = answered(build, node, ("status", "k1"), &answer, 900);
         }
-        let mut record = RunRecord::read_from(build.text().as_bytes(), Path::new("h"), None).unwrap();
-        let stalled = evidence::stalled(&Run::prepared(&mut record), &["read".into(), "write".into()]);
+        let stalled = stalled(&build, &["read", "write"]);
         assert_eq!(stalled, Vec::from_iter(must_write.then_some(None)), "{node} {role:?}");
     }
 }
@@ -176,9 +182,7 @@ fn a_custom_load_without_reads_goes_on_if_a_fault_has_outlasted_its_last_change(
         let contract = json!({"nodes": NODES, "load": "custom", "custom": custom}).to_string();
         let build = Build { contract, ..history("disk") }.restart("B", 500, 600);
         let build = answered(build, "A", ("book", "k1"), r#""type":"ok""#, ms);
-        let mut record = RunRecord::read_from(build.text().as_bytes(), Path::new("h"), None).unwrap();
-        let stalled = evidence::stalled(&Run::prepared(&mut record), &["book".into()]);
-        assert_eq!(stalled, Vec::from_iter(must_write.then_some(None)), "{ms}");
+        assert_eq!(stalled(&build, &["book"]), Vec::from_iter(must_write.then_some(None)), "{ms}");
     }
 }
 
@@ -348,8 +352,7 @@ fn one_failed_change_is_tried_again_only_if_none_succeeded_since_a_restart() {
         let build = writes.iter().fold(loaded().restart("A", 200, 300), |build, (outcome, node, ms)| {
             build.write_as(outcome, *ms, node, ("k2", *ms as i64), "", [*ms, ms + 1])
         });
-        let mut record = RunRecord::read_from(build.text().as_bytes(), Path::new("h"), None).unwrap();
-        evidence::stalled(&Run::prepared(&mut record), &[])
+        stalled(&build, &[])
     };
     let at_a = || Some("A".to_owned());
     assert_eq!(stalled(&[("fail", "A", 400)]), [None, at_a()]);
@@ -566,6 +569,17 @@ fn a_version_must_differ_and_serve_although_it_is_rolled_back() {
     {
         assert_eq!(open(&ended(beside(build), ending)), [Because::Version]);
     }
+}
+
+#[test]
+fn other_nodes_serve_for_a_version_that_was_never_asked_only_if_its_node_has_no_clients() {
+    let open_with = |nodes: &[&str]| {
+        let build = asked(rolled_back().event(220, "ready", Some("B"), "{}"), "A", "k1", true, 400);
+        let contract = json!({"nodes": nodes, "load": "register", "reads_to_the_end": true}).to_string();
+        open(&ended(Build { contract, ..build }, json!({})))
+    };
+    assert_eq!(open_with(&NODES), [Because::Version]);
+    assert_eq!(open_with(&["A", "C"]), []);
 }
 
 #[test]

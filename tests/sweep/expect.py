@@ -34,9 +34,7 @@ def classify(plan: Plan, unknown_outcomes: int) -> Store:
     withheld = [int(lines[-1]) for path in notes.glob("*.struck") if (lines := path.read_text().split())]
     # No client may ever come to a node other than the leader.
     is_routed = plan.has("to-leader untold-leader") and plan.has("all-to-leader election-at-heal read-only txn queue unique-ids")
-    # A mute version is a flaw only at the nodes that get it. Followers that tell roles are still asked for those.
-    is_mute_elsewhere = plan.has("mute-version") and not plan.has("roles") and not (notes / f"{plan.nodes[0]}.struck").exists()
-    if is_routed and (plan.nodes[0] not in plan.store["flawed"] or is_mute_elsewhere):
+    if is_routed and plan.nodes[0] not in plan.store["flawed"]:
         return Store.ALLOWED if withheld else Store.UNSTRUCK
     # These last for good, so a final read would have met them. Ids cannot be read.
     if plan.has("hangs refuses exits") and (notes / "on").exists() and not plan.has("unique-ids"):

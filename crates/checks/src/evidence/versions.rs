@@ -8,6 +8,7 @@ use super::operations::{are_telling, changing, grouped, is_disturbed, unexplaine
 use super::{Because, Entry};
 use crate::Run;
 use crate::facts::followers::{follows, names_another};
+use crate::facts::membership;
 use crate::findings::text::{counted, duration, list};
 use histories::history::machine::Seen;
 use histories::history::{Fault, Maintenance, Op};
@@ -64,9 +65,14 @@ fn served(run: &Run, version: &str, tenures: &[Tenure]) -> Result<Vec<u64>, Stri
     let meanwhile = history.ops.iter().filter(|op| tenures.iter().any(|(_, up)| is_in(op, up)));
     let is_own =
         |op: &&Op| tenures.iter().any(|(node, up)| op.node.as_deref() == Some(node) && is_in(op, up));
-    let mut asked = owed(run, meanwhile.clone().filter(is_own).collect());
-    // A node without clients, or a follower, serves through the others.
-    let of_load = meanwhile.clone().filter(|op| op.is_load());
+    let own: Vec<&Op> = meanwhile.clone().filter(is_own).collect();
+    // A node without clients serves through the others. So does a follower, but one that could be asked has to have answered.
+    let serves_through_others = own.iter().any(|op| is_answered(op))
+        || nodes.iter().all(|node| membership::others(history).any(|other| other == *node));
+    // A driver that chooses the node by itself may have gone to this one.
+    let relevant = meanwhile.clone().filter(|op| serves_through_others || op.node.is_none());
+    let of_load = relevant.clone().filter(|op| op.is_load());
+    let mut asked = owed(run, own);
     let mut of_all = Vec::new();
     if asked.is_empty() {
         asked.extend(of_load);
@@ -74,7 +80,7 @@ fn served(run: &Run, version: &str, tenures: &[Tenure]) -> Result<Vec<u64>, Stri
         of_all.extend(of_load);
     }
     if asked.is_empty() {
-        asked.extend(meanwhile.filter(|op| op.snapshot.is_some()));
+        asked.extend(relevant.filter(|op| op.snapshot.is_some()));
     }
     let unseen =
         |what: String| format!("the version {version} was not seen to work at {}: {what}", list(&nodes));
@@ -85,7 +91,11 @@ fn served(run: &Run, version: &str, tenures: &[Tenure]) -> Result<Vec<u64>, Stri
         );
         return Err(unseen(match asked.len() {
             0 if tenures.iter().all(|(_, up)| up.is_empty()) => "it never became ready".to_owned(),
-            0 => format!("no operation began and ended in the {up} for which it was up"),
+            0 if meanwhile.clone().any(|op| op.is_load() && op.is_ok()) => format!(
+                "in the {up} for which it was up, only other nodes served clients; upgrade one of those too, bring clients \
+                 to it with `route` or `clients` in `[load]`, or let `probe` in `[client]` ask for its role"
+            ),
+            0 => format!("no operation began and ended there in the {up} for which it was up"),
             count => format!(
                 "in the {up} for which it was up, it served none of {}{}",
                 counted(count, "operation"),
@@ -104,11 +114,16 @@ fn served(run: &Run, version: &str, tenures: &[Tenure]) -> Result<Vec<u64>, Stri
     }
 }
 
+/// Whether the node has served `op`, or has said that it follows.
+fn is_answered(op: &Op) -> bool {
+    op.is_ok() || names_another(op)
+}
+
 /// Those of some nodes' `ops` by which their service is judged. If they can leave the whole load to the leader, they must at least
 /// tell their roles or name it, as other followers do.
 fn owed<'h>(run: &Run, mut ops: Vec<&'h Op>) -> Vec<&'h Op> {
     let is_owed = |op: &&Op| op.is_load() && !run.is_left_to_leader(op);
-    if ops.iter().any(|op| is_owed(op) || op.is_ok() || names_another(op)) {
+    if ops.iter().any(|op| is_owed(op) || is_answered(op)) {
         ops.retain(is_owed);
     } else {
         // A client follows the referral of a routed operation, which is then recorded at another node.

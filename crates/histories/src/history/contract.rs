@@ -62,7 +62,7 @@ crate::named!(Tie { Higher = "higher", Lower = "lower" });
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Contract {
-    /// All nodes, in the workload's order.
+    /// The nodes that clients may go to, in the workload's order.
     pub nodes: Vec<String>,
     /// Which data must survive a crash.
     pub durability: Durability,

@@ -120,21 +120,28 @@ impl LastLook<'_> {
     async fn change_on(&self) {
         let (plan, targets) = (self.plan, &self.shared.targets);
         let mut reads = FirstReads::of(plan, targets, || written_keys(self.shared, plan)).await;
-        reads.look(self.cut_short).await;
-        let Some(stalled) = self.stalled(&reads) else { return };
-        reads.complete(self.patience()).await;
+        let seek_leader = reads.as_ref().is_some_and(|reads| reads.seek_leader(plan));
+        if let Some(reads) = &mut reads {
+            reads.look(self.cut_short).await;
+        }
+        let Some(stalled) = self.stalled(seek_leader) else { return };
+        if let Some(reads) = &mut reads {
+            reads.complete(self.patience()).await;
+        }
         let is_over = self.patience();
         change_on(plan, targets, stalled, &is_over).await;
         // The search for any node that takes a change may show that another one has stalled.
-        if let Some(stalled) = self.stalled(&reads) {
+        if let Some(stalled) = self.stalled(seek_leader) {
             change_on(plan, targets, stalled, &is_over).await;
         }
-        reads.look_after_stall(self.cut_short).await;
+        if let Some(reads) = &mut reads {
+            reads.look_after_stall(self.cut_short).await;
+        }
     }
 
     /// The nodes that have to take a change, if any. The history is read only if it can show one.
-    fn stalled(&self, reads: &FirstReads) -> Option<Vec<Option<String>>> {
-        let is_possible = reads.seek_leader || self.shared.targets.has_last_change_failed();
+    fn stalled(&self, seek_leader: bool) -> Option<Vec<Option<String>>> {
+        let is_possible = seek_leader || self.shared.targets.has_last_change_failed();
         let mut record = is_possible.then(|| recorded(&self.shared.recorder))??;
         Some(evidence::stalled(&Run::prepared(&mut record), &self.to_leader())).filter(|it| !it.is_empty())
     }

@@ -114,6 +114,14 @@ impl FinalOperations {
         self.finishers.iter().flat_map(|finisher| &finisher.queue).any(|(_, has_failed)| *has_failed)
     }
 
+    /// Gives up those that go to the leader.
+    pub(super) fn give_up_routed(&mut self) {
+        let Task { plan, invokes, .. } = &self.task;
+        for finisher in &mut self.finishers {
+            finisher.queue.retain(|(at, _)| plan.route(invokes[*at].0.op) != Route::Leader);
+        }
+    }
+
     /// Gives up what is left, and begins with `invokes`.
     pub fn begin(&mut self, invokes: &[Invoke]) {
         self.task.invokes = invokes.iter().map(|invoke| (invoke.clone(), Cell::new(false))).collect();

@@ -1,5 +1,6 @@
 //! The reads that come between the heal and the final operations, while a client can still try a change.
 
+use std::cell::LazyCell;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
@@ -18,43 +19,46 @@ const LOOK: Duration = Duration::from_secs(1);
 pub struct FirstReads {
     reads: FinalOperations,
     are_routed: bool,
-    /// Whether the whole load goes to the leader, so that it matters where they end.
-    pub seek_leader: bool,
 }
 
 impl FirstReads {
-    /// Those of `keys`, or none if the load needs none.
-    pub async fn of(plan: &Arc<Plan>, targets: &Arc<Targets>, keys: impl FnOnce() -> Vec<Arc<str>>) -> Self {
-        let is_custom = plan.kind().custom.is_some();
-        let is_routed = targets.separate_nodes() > 1
-            && (is_custom || plan.kind().has_repeatable_finals())
-            && plan.kind().ops.iter().any(|op| plan.route(op) == Route::Leader);
-        let (mut invokes, mut last_leader) = (Vec::new(), None);
-        if is_custom || is_routed {
-            let keys = keys();
-            let mut finals = plan.last_ops(&keys);
-            finals.retain(|it| is_routed && plan.route(it.op) == Route::Leader);
-            last_leader = targets.last_changed().filter(|_| !finals.is_empty());
-            invokes = if is_custom { plan.reads(&keys) } else { finals };
+    /// Those of `keys`, if the load needs any.
+    pub async fn of(
+        plan: &Arc<Plan>,
+        targets: &Arc<Targets>,
+        keys: impl FnOnce() -> Vec<Arc<str>>,
+    ) -> Option<Self> {
+        let (kind, keys) = (plan.kind(), LazyCell::new(keys));
+        let mut routed = Vec::new();
+        if targets.separate_nodes() > 1
+            && (kind.custom.is_some() || kind.has_repeatable_finals())
+            && kind.ops.iter().any(|op| plan.route(op) == Route::Leader)
+        {
+            routed.extend(plan.last_ops(&keys).into_iter().filter(|it| plan.route(it.op) == Route::Leader));
         }
-        let are_routed = last_leader.is_some();
-        if are_routed {
+        let last_leader = targets.last_changed().filter(|_| !routed.is_empty());
+        if last_leader.is_some() {
             targets.return_to_last_changed();
             ask_leader_again(plan, targets).await;
         }
-        let mut reads = if is_custom {
-            FinalOperations::new(plan, targets, Extent::Thorough)
-        } else {
-            let place = last_leader.map(|place| targets.member_for(place));
-            FinalOperations::at(place, plan, targets, Extent::Shared)
+        let (mut reads, mut invokes) = match kind.custom {
+            Some(_) => (FinalOperations::new(plan, targets, Extent::Thorough), plan.reads(&keys)),
+            None => (
+                FinalOperations::at([targets.member_for(last_leader?)], plan, targets, Extent::Shared),
+                routed,
+            ),
         };
         // The final reads have other connections, and so are no part of these sessions.
         reads.begin_new_sessions();
         // A change would go to the newest keys.
         invokes.reverse();
         reads.begin(&invokes);
-        let seek_leader = are_routed && plan.drawn().all(|op| plan.route(op) == Route::Leader);
-        Self { reads, are_routed, seek_leader }
+        Some(Self { reads, are_routed: last_leader.is_some() })
+    }
+
+    /// Whether the whole load goes to the leader, so that it matters where they end.
+    pub fn seek_leader(&self, plan: &Plan) -> bool {
+        self.are_routed && plan.drawn().all(|op| plan.route(op) == Route::Leader)
     }
 
     /// Performs them for a moment.
@@ -68,9 +72,10 @@ impl FirstReads {
 
     /// Lets nodes that had stalled serve theirs. Clients that have just found their leader are not led away by further refusals.
     pub async fn look_after_stall(&mut self, cut_short: &dyn Fn() -> bool) {
-        if !self.are_routed {
-            self.round(cut_short).await;
+        if self.are_routed {
+            self.reads.give_up_routed();
         }
+        self.round(cut_short).await;
     }
 
     async fn round(&mut self, cut_short: &dyn Fn() -> bool) {

@@ -249,15 +249,7 @@ impl Plan {
 
     /// An operation outside the schedule, sent by its route from the node with index `node`.
     pub(super) fn unscheduled(&self, Invoke { op, key, input, .. }: Invoke, node: usize) -> Planned {
-        Planned {
-            number: 0,
-            at: Duration::ZERO,
-            op,
-            key,
-            value: input,
-            node,
-            route: self.spec.route(op.name),
-        }
+        Planned { number: 0, at: Duration::ZERO, op, key, value: input, node, route: self.route(op) }
     }
 
     /// The time between two slots of a client.

@@ -481,13 +481,18 @@ mod tests {
 
     use super::*;
 
-    #[test]
-    fn clients_that_had_to_search_return_to_the_node_of_the_last_change() {
+    /// `nodes`: the id, address and port of each.
+    fn targets<const N: usize>(nodes: [(&str, &str, u16); N]) -> Arc<Targets> {
         let folder = tempfile::tempdir().unwrap();
         let recorder = Recorder::create(folder.path().join("history.jsonl")).unwrap();
-        let nodes = ["A", "B"].map(|id| (id.to_owned(), NodeRoute::Net(Address::named(id, 80))));
+        let nodes = nodes.map(|(id, name, port)| (id.to_owned(), NodeRoute::Net(Address::named(name, port))));
         let protocol = Protocol::load("lab2", Path::new("")).unwrap();
-        let targets = Targets::new(protocol, recorder, &nodes, Duration::from_secs(1), None);
+        Targets::new(protocol, recorder, &nodes, Duration::from_secs(1), None)
+    }
+
+    #[test]
+    fn clients_that_had_to_search_return_to_the_node_of_the_last_change() {
+        let targets = targets([("A", "A", 80), ("B", "B", 80)]);
         targets.list[0].last_changes.lock()[1] = Some(Instant::now());
         targets.return_to_last_changed();
         assert_eq!(targets.leaders.believed(), None);
@@ -498,12 +503,7 @@ mod tests {
 
     #[test]
     fn among_given_addresses_with_one_port_the_host_of_a_hint_counts() {
-        let folder = tempfile::tempdir().unwrap();
-        let recorder = Recorder::create(folder.path().join("history.jsonl")).unwrap();
-        let nodes = [("A", "db1:80", 80), ("B", "[::1]:80", 80), ("C", "db3:81", 81)]
-            .map(|(id, name, port)| (id.to_owned(), NodeRoute::Net(Address::named(name, port))));
-        let protocol = Protocol::load("lab2", Path::new("")).unwrap();
-        let targets = Targets::new(protocol, recorder, &nodes, Duration::from_secs(1), None);
+        let targets = targets([("A", "db1:80", 80), ("B", "[::1]:80", 80), ("C", "db3:81", 81)]);
         let places = ["http://[::1]:80/put", "DB1:80", "other:80", "other:81"].map(|it| targets.place_of(it));
         assert_eq!(places, [Some(1), Some(0), None, Some(2)]);
         assert_eq!(["B:80", "B:4000", "B:81"].map(|it| targets.place_of(it)), [Some(1), Some(1), Some(2)]);

@@ -33,8 +33,9 @@ pub(super) fn entry(run: &Run, decided: &[&Check]) -> Option<Entry> {
         })
     };
     let informs = informs(history);
+    let sees = |check: &Check, op: &Op| shows_state(run, check, op) && informs(check, op);
     let shown = |op: &Op| {
-        let mut judges = of_values.iter().filter(|check| shows_state(run, check, op) && informs(check, op));
+        let mut judges = of_values.iter().filter(|check| sees(check, op));
         // Sessions go on with the keys of their time, and a lock cannot be read while it is held.
         let is_any_key = |check: &Check| check.across_nodes.is_some() || run.load.last_call.is_some();
         let change =
@@ -63,7 +64,7 @@ pub(super) fn entry(run: &Run, decided: &[&Check]) -> Option<Entry> {
     let edges =
         histories::sorted(destructive.flat_map(|fault| [Some(fault.began_ns), fault.ended_ns]).flatten());
     let seen = seen.and_then(|ops| {
-        (is_watched || has_outlasted(run, &of_values, &edges)).then_some(ops).ok_or_else(|| {
+        (is_watched || has_outlasted(run, &of_values, sees, &edges)).then_some(ops).ok_or_else(|| {
             format!(
                 "after \"{}\", keys were read only once they had been overwritten, or were empty as the checks allow, so a loss would \
                  have gone unnoticed{}",
@@ -77,7 +78,7 @@ pub(super) fn entry(run: &Run, decided: &[&Check]) -> Option<Entry> {
 }
 
 /// Whether some read had to show a value that has lived through one of `edges`, the times at which faults began and ended.
-fn has_outlasted(run: &Run, checks: &[&Check], edges: &[u64]) -> bool {
+fn has_outlasted(run: &Run, checks: &[&Check], sees: impl Fn(&Check, &Op) -> bool, edges: &[u64]) -> bool {
     let (history, load) = (run.history, run.load);
     if load.replica != Replica::Values && !load.has_transactions()
         || checks.iter().any(|check| check.across_nodes.is_some())
@@ -105,9 +106,8 @@ fn has_outlasted(run: &Run, checks: &[&Check], edges: &[u64]) -> bool {
     let tells = |check: &Check, op: &Op| {
         may_be_empty || check.plain.is_none_or(|plain| plain.reads_latest) || (load.shows_change)(op)
     };
-    let informs = informs(history);
     history.ops.iter().rev().any(|op| {
-        checks.iter().any(|check| shows_state(run, check, op) && informs(check, op) && tells(check, op))
+        checks.iter().any(|check| sees(check, op) && tells(check, op))
             && (op.snapshot.is_some()
                 || keys(run, op, false)
                     .iter()

@@ -472,16 +472,16 @@ fn a_follower_may_refuse_changes_only_if_no_follower_takes_them() {
 
 #[test]
 fn a_newcomer_without_clients_must_tell_its_role() {
-    let open_with = |outcome: &str| {
+    let open_with = |answer: &str| {
         let mut build = loaded().statuses([A_LEADS[0], ("", 0), A_LEADS[2]], [50, 600]);
         build.events.extend(events::fault("upgrade", [100, 110], r#"["B"]"#, "upgrade B", ""));
-        let status = |kind: &str| format!(r#""process":901,"f":"status","node":"B","type":"{kind}""#);
         let polls = (200..900).step_by(50);
-        let build = polls.fold(build, |it, ms| it.raw(ms, &status("invoke")).raw(ms + 5, &status(outcome)));
+        let build = polls.fold(build, |it, ms| answered(it, "B", ("status", "k1"), answer, ms));
         open(&ended(asked(build, "A", "k1", true, 1100), json!({"to_leader": ["read", "write"]})))
     };
-    assert_eq!(open_with("ok"), []);
-    assert_eq!(open_with("fail"), [Because::Operation]);
+    assert_eq!(open_with(r#""type":"ok""#), []);
+    assert_eq!(open_with(r#""type":"fail""#), [Because::Operation]);
+    assert_eq!(open_with(r#""type":"fail","claim":{"role":"follower"}"#), [Because::Operation]);
 }
 
 #[test]
@@ -536,6 +536,25 @@ fn a_role_in_a_refusal_does_not_excuse_what_other_followers_serve() {
             read_at(loaded().statuses(A_LEADS, [50, 190]), "k1", if others_serve { "AC" } else { "A" });
         let healed = refused_with(build, claim, 1200);
         assert_eq!(open(&ended(healed, json!({}))), expected(Because::Heal), "{claim}");
+    }
+}
+
+/// All clients go to the leader, so the upgraded B is asked only for its status. Tries each of its answers beside each of C's.
+#[test]
+fn an_upgraded_follower_must_answer_its_status_as_well_as_other_followers_do() {
+    let served = r#""type":"ok","claim":{"role":"follower"}"#;
+    let referral = r#""type":"fail","claim":{"role":"follower","leader":"A"}"#;
+    let role_alone = r#""type":"fail","claim":{"role":"follower"}"#;
+    for at_b in [served, referral, role_alone] {
+        for at_c in [served, referral, role_alone] {
+            let build = rolled_back().event(220, "ready", Some("B"), "{}");
+            let build =
+                answered(answered(build, "B", ("status", "k1"), at_b, 300), "C", ("status", "k1"), at_c, 310);
+            let open =
+                open(&ended(asked(build, "A", "k1", true, 400), json!({"to_leader": ["read", "write"]})));
+            let is_worse = at_b == role_alone && at_c != role_alone;
+            assert_eq!(open, Vec::from_iter(is_worse.then_some(Because::Version)), "{at_b} beside {at_c}");
+        }
     }
 }
 

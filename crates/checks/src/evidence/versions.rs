@@ -7,7 +7,7 @@ use super::common::{demanded, errors};
 use super::operations::{are_telling, changing, grouped, is_disturbed, unexplained};
 use super::{Because, Entry};
 use crate::Run;
-use crate::facts::followers::{follows, names_another};
+use crate::facts::followers::{defers_to_leader, follows, names_another};
 use crate::facts::membership;
 use crate::findings::text::{counted, duration, list};
 use histories::history::machine::Seen;
@@ -67,7 +67,7 @@ fn served(run: &Run, version: &str, tenures: &[Tenure]) -> Result<Vec<u64>, Stri
         |op: &&Op| tenures.iter().any(|(node, up)| op.node.as_deref() == Some(node) && is_in(op, up));
     let own: Vec<&Op> = meanwhile.clone().filter(is_own).collect();
     // A node without clients serves through the others. So does a follower, but one that could be asked has to have answered.
-    let serves_through_others = own.iter().any(|op| is_answered(op))
+    let serves_through_others = have_answer(run, &own)
         || nodes.iter().all(|node| membership::others(history).any(|other| other == *node));
     // A driver that chooses the node by itself may have gone to this one.
     let relevant = meanwhile.clone().filter(|op| serves_through_others || op.node.is_none());
@@ -114,16 +114,22 @@ fn served(run: &Run, version: &str, tenures: &[Tenure]) -> Result<Vec<u64>, Stri
     }
 }
 
-/// Whether the node has served `op`, or has said that it follows.
-fn is_answered(op: &Op) -> bool {
-    op.is_ok() || names_another(op)
+/// Whether one of `ops` was served or left to the leader. Some nodes put their role into every error, so refusals with a role alone
+/// count only if no follower was seen to do better with those kinds of operation.
+fn have_answer(run: &Run, ops: &[&Op]) -> bool {
+    let is_answered = |op: &Op| op.is_ok() || defers_to_leader(op);
+    ops.iter().any(|op| is_answered(op)) || {
+        let refused: BTreeSet<&str> = ops.iter().filter(|op| names_another(op)).map(|op| &*op.f).collect();
+        let does_better = |op: &Op| names_another(op) && is_answered(op) && refused.contains(&*op.f);
+        !refused.is_empty() && !run.history.ops.iter().any(does_better)
+    }
 }
 
 /// Those of some nodes' `ops` by which their service is judged. If they can leave the whole load to the leader, they must at least
 /// tell their roles or name it, as other followers do.
 fn owed<'h>(run: &Run, mut ops: Vec<&'h Op>) -> Vec<&'h Op> {
     let is_owed = |op: &&Op| op.is_load() && !run.is_left_to_leader(op);
-    if ops.iter().any(|op| is_owed(op) || is_answered(op)) {
+    if ops.iter().any(is_owed) || have_answer(run, &ops) {
         ops.retain(is_owed);
     } else {
         // A client follows the referral of a routed operation, which is then recorded at another node.

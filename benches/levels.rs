@@ -139,15 +139,20 @@ fn objects() {
     let ids = object(OPERATIONS, |n| ("generate", Value::Nil, int(n)));
     measure("a source of ids", &ids, &["unique-ids"], 5);
     let json = |json: serde_json::Value| Value::from_json(&json);
+    // One write in ten has an old token, and is refused.
+    let is_late = |n: u32| n % 40 == 38;
     let mut lock = object(OPERATIONS, |n| match n % 4 {
         0 | 1 => ("acquire", Value::Nil, int(n / 4)),
-        2 => ("write", json(serde_json::json!({"token": n / 4, "value": n})), Value::Nil),
+        2 => {
+            let token = if is_late(n) { 0 } else { n / 4 };
+            ("write", json(serde_json::json!({"token": token, "value": n})), Value::Nil)
+        }
         _ => ("release", int(n / 4), Value::Nil),
     });
     // Holders take turns, and each refuses one other client.
     for (n, call) in (0..).zip(&mut lock.calls) {
         (call.process, call.ret) = ((n / 4 + u32::from(n % 4 == 1)) % 50, call.invoke + 1);
-        call.outcome = if n % 4 == 1 { Outcome::Fail } else { Outcome::Ok };
+        call.outcome = if n % 4 == 1 || is_late(n) { Outcome::Fail } else { Outcome::Ok };
     }
     measure("a lock with fenced writes", &lock, &["lock", "fencing"], 5);
     let balances = |n: u32| {

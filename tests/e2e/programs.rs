@@ -291,7 +291,7 @@ cases!(#[ignore = "slow tier: needs python3"] a_load_is_served {
     set => serves(&["load.kind=set"], &["set", "set-visible"], "add read"),
     counter => serves(&["load.kind=counter"], &["counter"], "add read"),
     queue => serves(&["load.kind=queue"], &["queue", "queue-order"], "dequeue enqueue"),
-    lock => serves(&["load.kind=lock"], &["lock", "fencing"], "acquire release write"),
+    lock => serves(&["load.kind=lock", "load.keys=1", "load.clients=6"], &["lock", "fencing"], "acquire release write"),
     bank => serves(&["load.kind=bank"], &["bank"], "open read transfer"),
     unique_ids => serves(&["load.kind=unique-ids"], &["unique-ids"], "generate"),
     txn => serves(&["load.kind=txn"], &["strict-serializable"], "txn"),

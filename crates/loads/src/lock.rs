@@ -41,12 +41,12 @@ const MAX_RELEASES: u32 = 3;
 
 /// Holds one lock at a time. When `write` is drawn it writes, and otherwise it acquires or releases, whichever is due.
 ///
-/// After its release it writes once more under the old token, as a client does that was stalled until its lease ran out
-/// (Kleppmann, "How to do distributed locking", 2016). Without that, a resource would hardly ever see an old token.
+/// Until it gets its next lock it writes under the old token, as a client does that was stalled until its lease ran out
+/// (Kleppmann, "How to do distributed locking", 2016). One such write is too few: it mostly comes before the next holder's.
 #[derive(Debug)]
 struct Client {
     size: usize,
-    /// The key and the token of the lock that it holds, or has held and not yet written to since.
+    /// The key and the token of the lock that it holds, or held last.
     last: Option<(Arc<str>, Value)>,
     /// 0 if it holds none.
     releases_left: u32,
@@ -71,8 +71,6 @@ impl Generator for Client {
             // After an unknown outcome, a second release could free the lock of the next holder.
             self.releases_left =
                 if outcome == Outcome::Fail { self.releases_left.saturating_sub(1) } else { 0 };
-        } else if *asked.op == WRITE && self.releases_left == 0 {
-            self.last = None;
         }
     }
 }
@@ -101,7 +99,7 @@ mod tests {
         let steps =
             [(&WRITE, Fail), (&RELEASE, Ok), (&WRITE, Ok), (&ACQUIRE, Ok), (&WRITE, Fail), (&WRITE, Fail)];
         let held = ["acquire k1", "acquire k2", "write k2", "release k2"];
-        assert_eq!(done(&Value::int(7), &steps), [&held[..], &["write k2", "acquire k6"]].concat());
+        assert_eq!(done(&Value::int(7), &steps), [&held[..], &["write k2", "write k2"]].concat());
         assert_eq!(done(&Value::Nil, &steps), [&held[..], &["acquire k5", "acquire k6"]].concat());
     }
 

@@ -216,6 +216,13 @@ fn fencing(size: Size) {
             (!can_be_ordered(&writes, None, &|next, last| next.1 >= last.1)).then_some("stale-write"),
         );
         assert_eq!(kinds(&answer), expected, "{history:#?}");
+        if answer.verdict == Verdict::Valid && history.iter().any(|small| small.f == "write") {
+            let answered =
+                history.iter().filter(|small| small.f == "write" && small.outcome != Outcome::Info);
+            let unguarded: Vec<_> = answered.map(|op| (op, token(op))).collect();
+            let passes = can_be_ordered(&unguarded, None, &|next, last| next.1 >= last.1);
+            assert!(!passes, "a resource that accepts every write would pass too: {history:#?}");
+        }
         for proof in &answer.proofs {
             let kept: Vec<Small> = proof.ops.iter().map(|op| history[*op as usize].clone()).collect();
             assert_eq!((kinds(&check("fencing", &kept)), kept.len()), (vec![proof.kind], 2), "{proof:?}");

@@ -230,6 +230,21 @@ fn a_holder_may_get_its_token_again_until_it_releases() {
 }
 
 #[test]
+fn a_resource_passes_only_if_it_has_refused_an_old_token() {
+    let (old, new) = ("{:token 1 :value 1}", "{:token 2 :value 2}");
+    let grants = [("acquire", "nil", "ok", "1"), ("acquire", "nil", "ok", "2")];
+    let verdict = |writes: &[_]| check("fencing", &[&grants[..], writes].concat()).verdict;
+    let write = |input, outcome| ("write", input, outcome, input);
+    assert_eq!(verdict(&[]), Verdict::Valid);
+    assert_eq!(verdict(&[write(new, "ok"), write(old, "fail")]), Verdict::Valid);
+    assert_eq!(verdict(&[write(new, "ok"), write(old, "ok")]), Verdict::Invalid);
+    for outcomes in [["ok", "info"], ["info", "fail"], ["fail", "fail"], ["info", "info"]] {
+        assert_eq!(verdict(&[write(new, outcomes[0]), write(old, outcomes[1])]), Verdict::Unknown);
+    }
+    assert_eq!(verdict(&[write(old, "ok"), write(new, "ok")]), Verdict::Unknown);
+}
+
+#[test]
 fn a_lock_that_is_taken_from_its_holder_does_not_pass() {
     let event = |process: u32, f: &str, outcome: &str| {
         format!(

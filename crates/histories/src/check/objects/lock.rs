@@ -20,6 +20,9 @@
 //! A lock may be granted to a second client before the release of the first, which then fails. That is how a broken lock
 //! looks, but also one whose holder has lost its session, so `lock` is `unknown`.
 //!
+//! `fencing` is `unknown` if clients wrote, but no write under an overtaken token was answered: a resource that ignores
+//! tokens would have given the same answers.
+//!
 //! **Not detected**: a lock that is refused although it is free.
 //!
 //! Complexity: O(n log n).
@@ -272,6 +275,12 @@ fn judge_tokens(calls: &Calls, _: &CheckOptions) -> Result<PlainResult, String> 
     if !comparable {
         violations.unknown =
             Some("no lock had two holders with a token: nothing could have been found".into());
+    } else if fenced + stale == 0 && calls.calls.iter().any(|call| calls.name(call) == "write") {
+        violations.unknown = Some(
+            "no client wrote under an old token after a newer holder's write, and got an answer: a resource that ignores \
+             tokens would have passed too. Fewer keys and more clients make such writes likelier"
+                .into(),
+        );
     }
     let evidence = counts([("keys", keys), ("tokens", granted), ("accepted_writes", written)]);
     let stats = counts([("old_tokens", old), ("stale_writes", stale), ("stale_writes_refused", fenced)]);

@@ -103,8 +103,9 @@ class Link(threading.Thread):
 
 def handler_for(replica, links, peers):
     class Handler(BaseHTTPRequestHandler):
-        # Somebody who connects and says nothing must not hold up everybody else for long.
-        timeout = 3
+        # Somebody who connects and says nothing must not hold up everybody else for long. A cut can leave both peers
+        # so, and clients wait for only 2 s.
+        timeout = 0.7
 
         def reply(self, status, **fields):
             text = json.dumps(fields).encode("utf-8")

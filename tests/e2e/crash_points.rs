@@ -62,7 +62,7 @@ fn crash(lab: &Lab, more: &[&str]) -> Ended {
 /// Ends a search by `signal` as soon as the lines of its journal are `enough`.
 fn interrupted(lab: &Lab, more: &[&str], signal: Signal, enough: impl Fn(&[Json]) -> bool) -> Ended {
     let mut command = lab.command();
-    command.arg("crash").arg(lab.file()).args(["--json", "--for=10m", "--out=found", "--jobs=2"]).args(more);
+    command.arg("crash").arg(lab.file()).args(["--json", "--for=10m", "--out=found"]).args(more);
     let mut running = lab.start_command(command);
     running.until("the journal shows enough", || enough(&journal(lab)));
     running.signal(signal);
@@ -224,7 +224,7 @@ fn two_errors_are_two_findings_and_each_folder_has_the_program() {
     let before = "[ -e head ] || { echo whole > head; sync head; }; [ -s head ] || { echo 'error: no header' >&2; exit 1; }
         grep -q whole head || { echo 'error: bad header' >&2; exit 1; }";
     let lab = lab(before, REPLACES);
-    let ended = interrupted(&lab, &[], Signal::SIGINT, |lines| {
+    let ended = interrupted(&lab, &["--jobs=2"], Signal::SIGINT, |lines| {
         lines.iter().filter(|line| line["found"].is_object()).count() >= 2
     });
     let findings = ended.expect_code(1).json()["findings"].as_array().unwrap().clone();
@@ -441,7 +441,7 @@ fn journal(lab: &Lab) -> Vec<Json> {
 #[test]
 fn a_search_resumes_until_its_program_changes() {
     let lab = lab(":", REPLACES);
-    let longer = ["--set=load.duration=1s"];
+    let longer = ["--set=load.duration=1s", "--jobs=2"];
     interrupted(&lab, &longer, Signal::SIGKILL, |lines| lines.len() >= 5);
     let before = journal(&lab);
     let ended = interrupted(&lab, &longer, Signal::SIGINT, |lines| lines.len() >= before.len() + 5);
@@ -455,6 +455,21 @@ fn a_search_resumes_until_its_program_changes() {
     fs::write(&script, fs::read_to_string(&script).unwrap().replace("sync new", ":")).unwrap();
     let ended = crash(&lab, &["--set=load.duration=1s", "--fail-fast"]);
     assert!(ended.expect_code(1).stderr.contains("begins anew"), "{}", ended.stderr);
+}
+
+#[test]
+fn a_resumed_search_begins_with_the_same_second_load() {
+    let lab = lab(":", REPLACES);
+    // With one job, the journal has the loads in the order of their starts.
+    let flags = ["--set=load.duration=1s", "--jobs=1"];
+    let loads = |lines: &[Json]| -> Vec<Json> {
+        let loads = lines.iter().filter(|line| line["state"]["stage"] == "second-load");
+        loads.map(|line| line["state"]["id"].clone()).collect()
+    };
+    interrupted(&lab, &flags, Signal::SIGINT, |lines| !loads(lines).is_empty());
+    let before = loads(&journal(&lab));
+    interrupted(&lab, &flags, Signal::SIGINT, |lines| loads(lines).len() > before.len());
+    assert_eq!(loads(&journal(&lab))[before.len()], before[0]);
 }
 
 fn is_refused(before: &str, adds: &str, more: &[&str], code: i32, expected: &str) {

@@ -41,7 +41,7 @@ CHECKERS = {
     "gives-up": """cat >/dev/null; echo '{"violations":[],"judged":1,"unknown":"It gave up."}'""",
 }
 # Each flaw has to be found within so many recoveries. A limit of time would depend on how busy the machine is.
-# It is twice the most that any of 87 seeds needed.
+# `second-load` needs the most: about 800 with a register, the model `posix` and `--errors`.
 RECOVERIES = 1000
 
 

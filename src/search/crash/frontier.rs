@@ -113,6 +113,9 @@ impl Frontier {
     }
 
     fn push(&mut self, id: u64, turn: u64, task: Task) {
+        // The second load at the end of the run comes before the others, also when it has to be recorded again. Its points
+        // would otherwise count as late ones of their kinds, and a resumed search would hardly reach them.
+        let is_first = turn == 1;
         let turn = match self.tried.get(&id) {
             _ if self.urgent.contains(&id) => 0,
             // Its recovery has to be recorded again.
@@ -123,7 +126,7 @@ impl Frontier {
             None => turn,
         };
         if turn > 0 && matches!(&task, Task::State(Candidate { course: Course::Load, .. })) {
-            return if turn == 1 { self.loads.push_front(task) } else { self.loads.push_back(task) };
+            return if is_first { self.loads.push_front(task) } else { self.loads.push_back(task) };
         }
         self.arrivals += 1;
         self.tasks.insert((turn, self.arrivals), task);

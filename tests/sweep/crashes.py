@@ -50,14 +50,12 @@ def search(command: list[str], folder: str) -> subprocess.CompletedProcess[str]:
 
 
 def search_for_flaw(command: list[str], folder: str) -> tuple[subprocess.CompletedProcess[str], int]:
-    """Resumes the search for as long as it finds nothing and has recoveries left. Also returns how many it has used."""
-    used = 0
-    while True:
-        ended = search([*command, "--for=3m", "--json"], folder)
-        recoveries = json.loads(ended.stdout)["recoveries"] if ended.returncode in (0, 1) else 0
-        used += recoveries
-        if ended.returncode or not recoveries or used >= RECOVERIES:
-            return ended, used
+    """Also returns how many recoveries the search has used.
+
+    It gets ample time in one go. Each resumption repeats some recoveries, so a busy machine would need more of them.
+    """
+    ended = search([*command, "--for=30m", "--json"], folder)
+    return ended, json.loads(ended.stdout)["recoveries"] if ended.returncode in (0, 1) else 0
 
 
 def perform(binary: str, seed: int) -> bool:

@@ -57,6 +57,38 @@ fn a_failed_compare_and_set_proves_nothing_but_a_read_of_no_value_does() {
 }
 
 #[test]
+fn a_write_that_an_outage_may_have_failed_does_not_show_that_tokens_are_compared() {
+    let write = |build, at, node, token: u32, outcome| {
+        let input = format!(r#"{{"token":{token},"value":{at}}}"#);
+        op(build, at, node, ["write", &input, outcome, &input])
+    };
+    // A accepts a write under the token 2 at 100 ms, and one under the token 1 fails at 300 ms.
+    let late_at = |node| {
+        let granted = run(&[["acquire", "null", "ok", "1"], ["acquire", "null", "ok", "2"]]);
+        write(write(granted, 100, "A", 2, "ok"), 300, node, 1, "fail")
+    };
+    let served_on = |node| write(late_at(node), 500, "A", 2, "ok");
+    let mut referred = served_on("A");
+    let failure = referred.events.iter_mut().find(|(at, _)| *at == 301).unwrap();
+    failure.1 += r#","claim":{"leader":"B"}"#;
+    let cases = [
+        ("A goes on serving", served_on("A"), Verdict::Valid),
+        ("a fault lasts throughout", served_on("A").isolate("C", 50, 600), Verdict::Valid),
+        ("A never serves again", late_at("A"), Verdict::Unknown),
+        ("B never serves", served_on("B"), Verdict::Unknown),
+        ("A is cut off", served_on("A").isolate("A", 200, 400), Verdict::Unknown),
+        ("A is still recovering", served_on("A").isolate("A", 150, 250), Verdict::Unknown),
+        ("A notices its cut late", served_on("A").isolate("A", 50, 400), Verdict::Unknown),
+        ("A is down", served_on("A").restart("A", 200, 400), Verdict::Unknown),
+        ("A refers to B", referred, Verdict::Unknown),
+    ];
+    for (case, build, expected) in cases {
+        assert_eq!(verdict("fencing", &build), expected, "{case}");
+        assert_eq!(verdict("fencing", &write(build, 700, "B", 1, "ok")), Verdict::Invalid, "{case}");
+    }
+}
+
+#[test]
 fn values_of_compare_and_set_are_no_phantoms_and_not_misread() {
     let reads = [["read", "null", "ok", "2"]; 20];
     let build = run(&[&[WRITTEN, ["cas", "[1,2]", "ok", "[1,2]"]], &reads[..]].concat());

@@ -12,8 +12,9 @@ LEASE_SECONDS = 2
 
 is_fenced = sys.argv[1] == "revision"
 nodes = {node["id"]: node for node in json.loads(input())["nodes"]}
-# For each lock that this client has acquired and not released, the key that stands for it in etcd.
-held: dict[str, str] = {}
+# For each lock, the key that stood for it in etcd when this client last acquired it.
+keys: dict[str, str] = {}
+held: set[str] = set()
 
 
 class Refused(Exception):
@@ -41,15 +42,18 @@ def perform(node: Json, f: str, name: str, value: Any) -> Json:
         found = call(node, "kv/range", key=key).get("kvs")
         if not found:
             return {"type": "fail", "error": "the lease is over"}
-        held[name] = key
+        keys[name] = key
+        held.add(name)
         return {"type": "ok", "value": int(found[0]["create_revision"])}
-    # The load also asks for writes after a release. They would be this client's mistake, and none of etcd's.
-    if name not in held:
-        return {"type": "fail", "error": "released"}
+    # The load also asks for writes after a release. Without a guard they would be this client's mistake, and none of etcd's.
+    # A `fail` would pass for etcd's refusal.
+    if name not in held and not (is_fenced and name in keys):
+        return {"type": "info", "error": "not sent, as the lock was released"}
     if f == "release":
-        call(node, "lock/unlock", key=held.pop(name))
+        held.discard(name)
+        call(node, "lock/unlock", key=keys[name])
         return {"type": "ok"}
-    guard = [{"key": held[name], "target": "CREATE", "create_revision": value["token"]}] if is_fenced else []
+    guard = [{"key": keys[name], "target": "CREATE", "create_revision": value["token"]}] if is_fenced else []
     put = {"request_put": {"key": encoded(f"resource-{name}"), "value": encoded(str(value["value"]))}}
     done = call(node, "kv/txn", compare=guard, success=[put]).get("succeeded")
     return {"type": "ok"} if done else {"type": "fail", "error": "the lock is gone"}

@@ -9,7 +9,7 @@ use crate::facts::finals::Finals;
 use crate::facts::followers;
 use crate::facts::roles::Roles;
 use crate::facts::routed::BROADCAST;
-use crate::facts::{Facts, failover, final_answers, past_links, refusals, swaps};
+use crate::facts::{Facts, failover, fenced, final_answers, past_links, refusals, swaps};
 use crate::offer::{EXTERNAL, FAILOVER, MEMBERS, Offer, SHARDS};
 use histories::history::assertion::Assertions;
 use histories::history::calls::Calls;
@@ -239,6 +239,9 @@ impl<'h> Run<'h> {
         let marked = || {
             let mut calls = Calls::from_history(self.history)?;
             swaps::mark_failures(&mut calls);
+            if self.load == &loads::LOCK {
+                fenced::mark_failures(&mut calls, self.history);
+            }
             let finals = final_answers::of(self.history, self.load);
             let finals = finals.chain(final_answers::of_transactions(self.history));
             calls.final_reads.extend(finals.filter_map(|op| u32::try_from(op.index).ok()));

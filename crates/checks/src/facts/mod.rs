@@ -49,6 +49,7 @@ mod difference;
 pub mod ends;
 mod events;
 pub mod failover;
+pub mod fenced;
 pub mod final_answers;
 pub mod finals;
 pub mod floor;

@@ -121,7 +121,7 @@ pub struct Call {
     /// The value of the invocation.
     pub input: ValueId,
     /// The value of an `ok` completion; [`ValueId::NIL`] otherwise. Of a failed compare-and-set: `false` if that was its
-    /// answer, and a text if it failed with an error, without comparing.
+    /// answer, and a text if it failed with an error, without comparing. A failed write under a lock has such a text, too.
     pub output: ValueId,
     /// Position of the invocation. Identifies the operation in reports.
     pub invoke: u32,

@@ -20,8 +20,8 @@
 //! A lock may be granted to a second client before the release of the first, which then fails. That is how a broken lock
 //! looks, but also one whose holder has lost its session, so `lock` is `unknown`.
 //!
-//! `fencing` is `unknown` if clients wrote, but no write under an overtaken token was answered: a resource that ignores
-//! tokens would have given the same answers.
+//! `fencing` is `unknown` if clients wrote, but no write under an overtaken token was accepted or refused: a resource that
+//! ignores tokens would have given the same answers. A write that [failed with an error](Call::output) is neither.
 //!
 //! **Not detected**: a lock that is refused although it is free.
 //!
@@ -32,7 +32,7 @@ use serde::Deserialize;
 use super::{Highest, Violations, counts, for_each_key, proof, whole};
 use crate::check::models::show;
 use crate::check::plain::{CheckOptions, PlainCheck, PlainResult};
-use crate::history::calls::{Call, Calls};
+use crate::history::calls::{Call, Calls, ValueId};
 use crate::history::hash::FastMap;
 use crate::history::{Outcome, Value};
 
@@ -102,6 +102,7 @@ impl Lock {
                 ("acquire" | "lock" | "release" | "unlock", Outcome::Info) => {
                     held.remove(&call.process);
                 }
+                ("write", Outcome::Fail) if call.output != ValueId::NIL => {}
                 ("write", Outcome::Ok | Outcome::Fail) => lock.writes.push(index),
                 ("write" | "snapshot", _) => {}
                 (other, _) => {
@@ -277,8 +278,8 @@ fn judge_tokens(calls: &Calls, _: &CheckOptions) -> Result<PlainResult, String> 
             Some("no lock had two holders with a token: nothing could have been found".into());
     } else if fenced + stale == 0 && calls.calls.iter().any(|call| calls.name(call) == "write") {
         violations.unknown = Some(
-            "no client wrote under an old token after a newer holder's write, and got an answer: a resource that ignores \
-             tokens would have passed too. Fewer keys and more clients make such writes likelier"
+            "no write under an old token came after a newer holder's write, at a node that was accepting writes: a resource that \
+             ignores tokens would have passed too. Fewer keys, more clients and pauses between faults make such writes likelier"
                 .into(),
         );
     }

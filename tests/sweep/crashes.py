@@ -9,6 +9,7 @@ import subprocess
 import sys
 import tempfile
 from concurrent.futures import ThreadPoolExecutor
+from contextlib import suppress
 from pathlib import Path
 
 from sweep import seeds
@@ -43,19 +44,33 @@ CHECKERS = {
 # Each flaw has to be found within so many recoveries. A limit of time would depend on how busy the machine is.
 # `second-load` needs the most: about 800 with a register, the model `posix` and `--errors`.
 RECOVERIES = 1000
+INTERRUPTED = 130
 
 
-def search(command: list[str], folder: str) -> subprocess.CompletedProcess[str]:
-    return subprocess.run(command, cwd=folder, capture_output=True, text=True, check=False)
+def search_until(command: list[str], folder: str, states: int) -> subprocess.CompletedProcess[str]:
+    """Interrupts the search once its journal has more than so many recovered states."""
+    journal = Path(folder, "out", "crash.jsonl")
+    with subprocess.Popen(command, cwd=folder, stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True) as process:
+        while True:
+            lines = journal.read_text().split("\n")[:-1] if journal.exists() else []
+            outcomes = [line["state"]["outcome"] for line in map(json.loads, lines) if "state" in line]
+            is_over = len(outcomes) - outcomes.count("same") > states
+            if is_over:
+                process.terminate()
+            with suppress(subprocess.TimeoutExpired):
+                stdout, stderr = process.communicate(timeout=None if is_over else 1)
+                return subprocess.CompletedProcess(command, process.returncode, stdout, stderr)
 
 
-def search_for_flaw(command: list[str], folder: str) -> tuple[subprocess.CompletedProcess[str], int]:
-    """Also returns how many recoveries the search has used.
-
-    It gets ample time in one go. Each resumption repeats some recoveries, so a busy machine would need more of them.
-    """
-    ended = search([*command, "--for=30m", "--json"], folder)
-    return ended, json.loads(ended.stdout)["recoveries"] if ended.returncode in (0, 1) else 0
+def search_for_flaw(command: list[str], folder: str, interruptions: list[int]) -> tuple[subprocess.CompletedProcess[str], int]:
+    """Resumes the search after each of these numbers of states. Also returns how many recoveries it has used."""
+    used = 0
+    for states in [*interruptions, RECOVERIES]:
+        ended = search_until([*command, "--for=30m", "--json", "--out=out"], folder, states)
+        used += json.loads(ended.stdout)["recoveries"] if ended.returncode in (0, 1, INTERRUPTED) else 0
+        if ended.returncode != INTERRUPTED:
+            break
+    return ended, used
 
 
 def perform(binary: str, seed: int) -> bool:
@@ -74,6 +89,8 @@ def perform(binary: str, seed: int) -> bool:
         "linearizability": draw.random() < 0.3,
         **FLAWS.get(flaw, {}),
     }
+    # Each resumption repeats some recoveries, so their number must not depend on the speed of the machine either.
+    interruptions = plan["interruptions"] = [draw.randint(1, 50)] if flaw != "none" and draw.random() < 0.5 else []
     if plan["load"] == "lock":
         # Its check decides nothing unless clients compete.
         plan["clients"] = 3
@@ -114,7 +131,10 @@ def perform(binary: str, seed: int) -> bool:
             Path(folder, "mine.sh").write_text(CHECKERS[str(plan["checker"])])
         flags = ["--errors"] if plan["errors"] else []
         command = [binary, "crash", "engine.toml", f"--seed={seed}", "--jobs=1", "--fail-fast", "--quiet", *flags]
-        ended, used = (search([*command, "--for=10s"], folder), 0) if flaw == "none" else search_for_flaw(command, folder)
+        if flaw == "none":
+            ended, used = subprocess.run([*command, "--for=10s"], cwd=folder, capture_output=True, text=True, check=False), 0
+        else:
+            ended, used = search_for_flaw(command, folder, interruptions)
     # A busy machine may leave a right engine too little time for a verdict.
     is_late = ended.returncode == 3 and "not every state" not in ended.stdout
     expected = 1 if flaw != "none" else 3 if plan["checker"] == "gives-up" else 0

@@ -245,6 +245,28 @@ fn a_resource_passes_only_if_it_has_refused_an_old_token() {
 }
 
 #[test]
+fn failures_that_chance_or_an_outage_explains_are_no_refusals() {
+    let (old, new) = ("{:token 1 :value 1}", "{:token 2 :value 2}");
+    let grants = [("acquire", "nil", "ok", "1"), ("acquire", "nil", "ok", "2")];
+    let (accepted, refused) = (("write", new, "ok", new), ("write", old, "fail", old));
+    // Of the writes before the holder's last, half fail. Seven failures in a row are then rarer than one in a hundred.
+    let by_chance = [accepted, ("write", new, "fail", new)].repeat(8);
+    let verdict = |late: Vec<_>| {
+        let failing = [("write", new, "fail", new)].repeat(late.iter().filter(|op| **op == accepted).count());
+        check("fencing", &[&grants[..], &by_chance, &failing, &late, &[accepted]].concat()).verdict
+    };
+    assert_eq!(verdict([refused, accepted].repeat(6)), Verdict::Unknown);
+    assert_eq!(verdict([refused, accepted].repeat(7)), Verdict::Valid);
+    assert_eq!(verdict(vec![refused; 20]), Verdict::Unknown);
+
+    let failing_with = |error: &str| {
+        let output = format!("{old} :error {error}");
+        check("fencing", &[&grants[..], &[accepted, ("write", old, "fail", &output)]].concat()).verdict
+    };
+    assert_eq!([":stale-token", ":connection-refused"].map(failing_with), [Verdict::Valid, Verdict::Unknown]);
+}
+
+#[test]
 fn a_lock_that_is_taken_from_its_holder_does_not_pass() {
     let event = |process: u32, f: &str, outcome: &str| {
         format!(

@@ -23,6 +23,7 @@ pub(crate) fn is_routed(op: &Op, to_leader: &[String]) -> bool {
     to_leader.iter().any(|f| **f == *op.f)
 }
 
-fn refers(op: &Op) -> bool {
+/// Whether the answer to `op` names another node as the leader.
+pub(crate) fn refers(op: &Op) -> bool {
     op.claim.as_ref().is_some_and(|claim| claim.leader.is_some() && claim.leader != op.node)
 }

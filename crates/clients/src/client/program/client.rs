@@ -15,6 +15,7 @@ use crate::client::performing::READY;
 use crate::client::protocol::Protocol;
 use crate::client::request::Request;
 use histories::history::Outcome;
+use histories::history::reader::UNSENT;
 use loads::watch::Watch;
 
 #[derive(Debug)]
@@ -27,72 +28,96 @@ pub(in crate::client) struct ProgramClient {
     pub subscription: Option<Subscription>,
 }
 
+impl ProgramClient {
+    /// How many bytes the program has sent to all nodes; `None`: that is not seen, or it does not talk to them.
+    fn sent(&self) -> Option<u64> {
+        let launcher = &self.performer.programs()?.launcher;
+        let each = (0..self.performer.nodes().len()).map(|place| launcher.sent_to(place));
+        each.sum::<Option<u64>>().filter(|bytes| *bytes > 0)
+    }
+
+    async fn perform(
+        &mut self,
+        request: &Request<'_>,
+        timeout: Duration,
+        mut exchange: Option<&mut Exchange>,
+    ) -> Answer {
+        let performer = &self.performer;
+        let (nodes, conduct, programs) = (performer.nodes(), performer.conduct(), performer.programs());
+        let mut operations = self.protocol.operations.iter().enumerate();
+        let Some((index, operation)) = operations.find(|(_, operation)| operation.name == request.f) else {
+            let error = format!("{} is not asked for `{}` in this workload", performer.name(), request.f);
+            return Answer::broken(Outcome::Fail, request.value, error);
+        };
+        let value = operation.spec.filter(|op| op.has_input()).map(|_| request.value.to_json());
+        let subscribes = operation.purpose == Purpose::Subscribe;
+        let question = Question {
+            process: request.process.unwrap_or(performer.prober(self.place)),
+            node: &nodes[self.place].id,
+            f: request.f,
+            key: if subscribes || operation.spec.is_some_and(|op| op.has_key) { request.key } else { "" },
+            value: value.as_ref(),
+            after: subscribes.then(|| Watch::of(request.value)?.after).flatten(),
+            is_of_client: request.process.is_some() && operation.spec.is_some(),
+        };
+        let line = exchange.as_mut().map(|exchange| &mut exchange.asked);
+        let sent = programs.and_then(|programs| programs.launcher.sent_to(self.place));
+        let teller;
+        (teller, self.subscription) = subscribes.then(|| Subscription::new(question.process)).unzip();
+        let json = match performer.ask(&question, timeout, line, teller).await {
+            Ok(json) => json,
+            Err(error) => {
+                if matches!(error, RequestError::NoAnswer(_)) && programs.is_some() {
+                    conduct.unanswered(index);
+                }
+                let is_session_lost = question.is_of_client
+                    && programs.is_some_and(|programs| programs.has_lost(question.process));
+                return Answer { is_session_lost, ..operation.conclude(Err(error), request.value) };
+            }
+        };
+        if let Some(refused) = self.subscription.as_mut().filter(|_| json["type"] != "ok") {
+            // Its end says whether events are gone.
+            refused.next().await;
+        }
+        if let Some(exchange) = exchange {
+            exchange.answered = Some(json.to_string());
+        }
+        conduct.answered(index, (json["type"] == "ok").then(|| json.get("value").is_some()));
+        if let Some((programs, sent)) = programs.zip(sent)
+            && json["type"] == "ok"
+            && operation.spec.is_some()
+            && !self.protocol.fails_over()
+            && let Some(now) = programs.launcher.sent_to(self.place)
+        {
+            programs.elsewhere.succeeded(self.place, [sent, now]);
+        }
+        let answer = words::interpret(&json, (operation, request), (question.node, nodes));
+        let answer = answer.map_err(|expected| {
+            let line = words::quoted(json.to_string().as_bytes());
+            let what = format!("answered `{}` with {line}: {expected}", request.f);
+            performer.blame(question.process, what);
+            RequestError::NoAnswer(format!("{} has made a mistake", performer.name()))
+        });
+        operation.conclude(answer, request.value)
+    }
+}
+
 impl Client for ProgramClient {
     fn invoke<'a>(
         &'a mut self,
         request: &'a Request<'a>,
         timeout: Duration,
-        mut exchange: Option<&'a mut Exchange>,
+        exchange: Option<&'a mut Exchange>,
     ) -> BoxFuture<'a, Answer> {
         Box::pin(async move {
-            let performer = &self.performer;
-            let (nodes, conduct, programs) = (performer.nodes(), performer.conduct(), performer.programs());
-            let mut operations = self.protocol.operations.iter().enumerate();
-            let Some((index, operation)) = operations.find(|(_, operation)| operation.name == request.f)
-            else {
-                let error = format!("{} is not asked for `{}` in this workload", performer.name(), request.f);
-                return Answer::broken(Outcome::Fail, request.value, error);
-            };
-            let value = operation.spec.filter(|op| op.has_input()).map(|_| request.value.to_json());
-            let subscribes = operation.purpose == Purpose::Subscribe;
-            let question = Question {
-                process: request.process.unwrap_or(performer.prober(self.place)),
-                node: &nodes[self.place].id,
-                f: request.f,
-                key: if subscribes || operation.spec.is_some_and(|op| op.has_key) { request.key } else { "" },
-                value: value.as_ref(),
-                after: subscribes.then(|| Watch::of(request.value)?.after).flatten(),
-                is_of_client: request.process.is_some() && operation.spec.is_some(),
-            };
-            let line = exchange.as_mut().map(|exchange| &mut exchange.asked);
-            let sent = programs.and_then(|programs| programs.launcher.sent_to(self.place));
-            let teller;
-            (teller, self.subscription) = subscribes.then(|| Subscription::new(question.process)).unzip();
-            let json = match performer.ask(&question, timeout, line, teller).await {
-                Ok(json) => json,
-                Err(error) => {
-                    if matches!(error, RequestError::NoAnswer(_)) && programs.is_some() {
-                        conduct.unanswered(index);
-                    }
-                    let is_session_lost = question.is_of_client
-                        && programs.is_some_and(|programs| programs.has_lost(question.process));
-                    return Answer { is_session_lost, ..operation.conclude(Err(error), request.value) };
-                }
-            };
-            if let Some(refused) = self.subscription.as_mut().filter(|_| json["type"] != "ok") {
-                // Its end says whether events are gone.
-                refused.next().await;
+            // `fencing` takes a failed write for a sign that the resource compares tokens.
+            let is_fenced = request.f == "write" && self.protocol.is_for(&loads::LOCK);
+            let before = is_fenced.then(|| self.sent()).flatten();
+            let mut answer = self.perform(request, timeout, exchange).await;
+            if answer.outcome == Outcome::Fail && before.is_some() && before == self.sent() {
+                answer.fields = Some(serde_json::json!({ UNSENT: true }).to_string());
             }
-            if let Some(exchange) = exchange {
-                exchange.answered = Some(json.to_string());
-            }
-            conduct.answered(index, (json["type"] == "ok").then(|| json.get("value").is_some()));
-            if let Some((programs, sent)) = programs.zip(sent)
-                && json["type"] == "ok"
-                && operation.spec.is_some()
-                && !self.protocol.fails_over()
-                && let Some(now) = programs.launcher.sent_to(self.place)
-            {
-                programs.elsewhere.succeeded(self.place, [sent, now]);
-            }
-            let answer = words::interpret(&json, (operation, request), (question.node, nodes));
-            let answer = answer.map_err(|expected| {
-                let line = words::quoted(json.to_string().as_bytes());
-                let what = format!("answered `{}` with {line}: {expected}", request.f);
-                performer.blame(question.process, what);
-                RequestError::NoAnswer(format!("{} has made a mistake", performer.name()))
-            });
-            operation.conclude(answer, request.value)
+            answer
         })
     }
 

@@ -22,10 +22,13 @@
 //!
 //! `fencing` is `unknown` if clients wrote, but no write under an overtaken token was accepted or refused: a resource that
 //! ignores tokens would have given the same answers. A write that [failed with an error](Call::output) is neither.
+//! If writes under current tokens fail too, there must be so many refusals that chance does not explain them.
 //!
 //! **Not detected**: a lock that is refused although it is free.
 //!
 //! Complexity: O(n log n).
+
+use std::cmp::Reverse;
 
 use serde::Deserialize;
 
@@ -102,7 +105,6 @@ impl Lock {
                 ("acquire" | "lock" | "release" | "unlock", Outcome::Info) => {
                     held.remove(&call.process);
                 }
-                ("write", Outcome::Fail) if call.output != ValueId::NIL => {}
                 ("write", Outcome::Ok | Outcome::Fail) => lock.writes.push(index),
                 ("write" | "snapshot", _) => {}
                 (other, _) => {
@@ -201,10 +203,78 @@ fn judge_holders(calls: &Calls, _: &CheckOptions) -> Result<PlainResult, String>
 /// A token, and the index of the call that has it.
 type Token = (i128, u32);
 
+/// The highest probability with which a resource that ignores tokens may pass, because it fails writes at random.
+const BY_CHANCE: f64 = 0.01;
+
+/// What the failures of writes show of the resource.
+#[derive(Default)]
+struct Failures {
+    /// Writes under an overtaken token that were refused.
+    stale: u64,
+    /// The same, but those that no accepted write separates count once, as one outage may have failed them all.
+    stale_apart: usize,
+    /// Writes under an overtaken token that failed with an error.
+    unclear: usize,
+    /// Writes whose token was current, as a later write under no greater one was accepted; and how many of them failed.
+    current: u32,
+    current_failed: u32,
+}
+
+impl Failures {
+    /// Adds the writes under one lock. Each list is in order of invocation.
+    fn add(&mut self, calls: &Calls, accepted: &[Token], failed: &[Token]) {
+        let call = |token: &Token| &calls.calls[token.1 as usize];
+        let (refused, unclear): (Vec<Token>, Vec<Token>) =
+            failed.iter().partition(|write| call(write).output == ValueId::NIL);
+        self.unclear += overtaken(calls, accepted, &unclear).len();
+
+        let accepted_before =
+            |write: &Token| accepted.partition_point(|it| call(it).invoke < call(write).invoke);
+        let mut stale: Vec<Token> = overtaken(calls, accepted, &refused).iter().map(|pair| pair.1).collect();
+        self.stale += stale.len() as u64;
+        stale.dedup_by_key(|write| accepted_before(write));
+        self.stale_apart += stale.len();
+
+        // With positions and tokens reversed, the highest before a position is the lowest after it.
+        let lowest = Highest::of(accepted.iter().map(|write| (!call(write).invoke, Reverse(write.0))));
+        let is_current = |write: &&Token| lowest.before(!call(write).ret).is_some_and(|low| low.0 <= write.0);
+        let [passed, failed] =
+            [accepted, &refused].map(|writes| writes.iter().filter(is_current).count() as u32);
+        self.current += passed + failed;
+        self.current_failed += failed;
+    }
+
+    /// Why they do not show that the resource compares tokens.
+    fn doubt(&self) -> Option<String> {
+        let Failures { stale, stale_apart, unclear, current, current_failed } = *self;
+        let rate = f64::from(current_failed) / f64::from(current.max(1));
+        if stale == 0 && unclear == 0 {
+            Some(
+                "no write under an old token was answered after a newer holder's write: a resource that ignores tokens would have \
+                 passed too. Fewer keys and more clients make such writes likelier"
+                    .into(),
+            )
+        } else if stale == 0 {
+            Some(format!(
+                "writes under an old token failed ({unclear}), but none is known to have failed for its token: an outage fails writes \
+                 too, and so does a client program that does not send them. Send each write, and leave pauses between faults"
+            ))
+        } else {
+            (rate.powf(stale_apart as f64) > BY_CHANCE).then(|| {
+                format!(
+                    "writes under an old token failed ({stale}), but so did {current_failed} of {current} under a current one, so \
+                     that may be chance. A longer run would tell"
+                )
+            })
+        }
+    }
+}
+
 fn judge_tokens(calls: &Calls, _: &CheckOptions) -> Result<PlainResult, String> {
     let call = |index: u32| &calls.calls[index as usize];
     let mut violations = Violations::default();
-    let (mut granted, mut written, mut fenced, mut old, mut stale, mut comparable) = (0, 0, 0, 0, 0, false);
+    let (mut granted, mut written, mut old, mut stale, mut comparable) = (0, 0, 0, 0, false);
+    let mut failures = Failures::default();
     let unknown = calls.calls.iter().filter(|call| call.outcome == Outcome::Info);
     let ended: FastMap<u32, u32> = unknown.map(|call| (call.process, call.invoke)).collect();
     let keys = for_each_key(calls, |key, order| {
@@ -214,10 +284,10 @@ fn judge_tokens(calls: &Calls, _: &CheckOptions) -> Result<PlainResult, String> 
             let token = token("acquire", &calls.values.get(call(grant.acquire).output))?;
             tokens.extend(token.map(|token| (token, grant.acquire)));
         }
-        let (mut accepted, mut refused): (Vec<Token>, Vec<Token>) = Default::default();
+        let (mut accepted, mut failed): (Vec<Token>, Vec<Token>) = Default::default();
         for &write in &lock.writes {
             let token = token_of_write(&calls.values.get(call(write).input))?;
-            let list = if call(write).outcome == Outcome::Ok { &mut accepted } else { &mut refused };
+            let list = if call(write).outcome == Outcome::Ok { &mut accepted } else { &mut failed };
             list.extend(token.map(|token| (token, write)));
         }
         granted += tokens.len() as u64;
@@ -257,7 +327,7 @@ fn judge_tokens(calls: &Calls, _: &CheckOptions) -> Result<PlainResult, String> 
             violations.add(clashes.len() as u64, proof(calls, "old-token", key, ops, story));
         }
 
-        fenced += overtaken(calls, &accepted, &refused).len() as u64;
+        failures.add(calls, &accepted, &failed);
         let clashes = overtaken(calls, &accepted, &accepted);
         stale += clashes.len() as u64;
         if let Some(&((high, earlier), (low, later))) = clashes.first() {
@@ -276,15 +346,12 @@ fn judge_tokens(calls: &Calls, _: &CheckOptions) -> Result<PlainResult, String> 
     if !comparable {
         violations.unknown =
             Some("no lock had two holders with a token: nothing could have been found".into());
-    } else if fenced + stale == 0 && calls.calls.iter().any(|call| calls.name(call) == "write") {
-        violations.unknown = Some(
-            "no write under an old token came after a newer holder's write, at a node that was accepting writes: a resource that \
-             ignores tokens would have passed too. Fewer keys, more clients and pauses between faults make such writes likelier"
-                .into(),
-        );
+    } else if stale == 0 && calls.calls.iter().any(|call| calls.name(call) == "write") {
+        violations.unknown = failures.doubt();
     }
     let evidence = counts([("keys", keys), ("tokens", granted), ("accepted_writes", written)]);
-    let stats = counts([("old_tokens", old), ("stale_writes", stale), ("stale_writes_refused", fenced)]);
+    let stats =
+        counts([("old_tokens", old), ("stale_writes", stale), ("stale_writes_refused", failures.stale)]);
     Ok(violations.into_result(evidence, stats))
 }
 

@@ -15,7 +15,7 @@ mod nodes;
 mod operations;
 mod problem;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fs::File;
 use std::io::{BufRead, Read};
 use std::path::Path;
@@ -45,6 +45,10 @@ pub fn read_from(source: impl BufRead, name: &Path) -> Result<History, ReadError
 
 /// A history, and what its faults did to the machines of its nodes.
 pub type WithMachines = (History, Vec<MachineEvidence>);
+
+/// The member of a failed write's recorded `fields` which says that the client program has sent nothing to any node.
+#[doc(hidden)]
+pub const UNSENT: &str = "/unsent";
 
 /// All that the harness has recorded and a [`History`] has no place for.
 #[derive(Clone, Debug, Default)]
@@ -76,6 +80,9 @@ pub struct Observed {
     /// What clients have returned for operations that did not succeed, by their index.
     #[doc(hidden)]
     pub failed_outputs: BTreeMap<u64, serde_json::Value>,
+    /// The indices of the writes that are marked [`UNSENT`].
+    #[doc(hidden)]
+    pub unsent: BTreeSet<u64>,
 }
 
 /// As [`read`], with what faults did to machines.
@@ -222,6 +229,6 @@ impl Reader {
         let Reader { mut history, observed, names, operations, .. } = self;
         drop(names);
         operations.versions.finish(&mut history);
-        (history, Observed { mismatches: operations.mismatches, ..observed })
+        (history, Observed { mismatches: operations.mismatches, unsent: operations.unsent, ..observed })
     }
 }

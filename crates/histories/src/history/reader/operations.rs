@@ -1,8 +1,9 @@
 //! The events of clients, paired into operations.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use super::UNSENT;
 use super::line::{Names, RunLine};
 use super::problem::Problem;
 use crate::history::event::{Number, Version};
@@ -21,6 +22,7 @@ pub(super) struct Operations {
     pub(super) is_custom: bool,
     pub(super) versions: Detector,
     pub(super) mismatches: BTreeMap<u64, String>,
+    pub(super) unsent: BTreeSet<u64>,
 }
 
 impl Operations {
@@ -115,6 +117,10 @@ impl Operations {
         op.error = line.name("error", details.error, names)?;
         let (index, counts) = (op.index, op.is_ok() || &*line.f == "snapshot");
         let mismatch = if op.is_ok() { None } else { mismatch(line, details.fields, op.error.as_deref())? };
+        if op.outcome == Outcome::Fail && details.fields.pick([UNSENT]).is_some_and(|[mark]| !mark.is_null())
+        {
+            self.unsent.insert(index);
+        }
         if let Some(raw) = line.text("raw", details.raw)? {
             let end = if history.not_understood.len() < MAX_NOT_UNDERSTOOD { raw.len() } else { 0 };
             history.not_understood.insert(index, Arc::from(&raw[..end]));

@@ -14,7 +14,6 @@ is_fenced = sys.argv[1] == "revision"
 nodes = {node["id"]: node for node in json.loads(input())["nodes"]}
 # For each lock, the key that stood for it in etcd when this client last acquired it.
 keys: dict[str, str] = {}
-held: set[str] = set()
 
 
 class Refused(Exception):
@@ -43,15 +42,12 @@ def perform(node: Json, f: str, name: str, value: Any) -> Json:
         if not found:
             return {"type": "fail", "error": "the lease is over"}
         keys[name] = key
-        held.add(name)
         return {"type": "ok", "value": int(found[0]["create_revision"])}
     # The load also asks for writes after a release. Without a guard they would be this client's mistake, and none of etcd's.
-    # A `fail` would pass for etcd's refusal.
-    if name not in held and not (is_fenced and name in keys):
+    if name not in keys:
         return {"type": "info", "error": "not sent, as the lock was released"}
     if f == "release":
-        held.discard(name)
-        call(node, "lock/unlock", key=keys[name])
+        call(node, "lock/unlock", key=keys[name] if is_fenced else keys.pop(name))
         return {"type": "ok"}
     guard = [{"key": keys[name], "target": "CREATE", "create_revision": value["token"]}] if is_fenced else []
     put = {"request_put": {"key": encoded(f"resource-{name}"), "value": encoded(str(value["value"]))}}

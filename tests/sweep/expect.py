@@ -4,7 +4,8 @@ from enum import Enum
 
 from plan import Plan
 
-FLAWS_OF_ROLES = "usurper endless-election"
+# A store with one of these may never pass, whatever the clients have seen.
+PERMANENT_FLAWS = "usurper endless-election ignores-tokens"
 
 
 class Store(Enum):
@@ -26,14 +27,14 @@ def cut_off(plan: Plan) -> list[str]:
 
 
 def classify(plan: Plan, unknown_outcomes: int) -> Store:
-    if any(plan.folder.glob("notes/*.fatal")) or plan.has(FLAWS_OF_ROLES):
+    if any(plan.folder.glob("notes/*.fatal")) or plan.has(PERMANENT_FLAWS):
         return Store.FLAWED
     if not plan.store["flaw"]:
         return Store.RIGHT
     notes = plan.folder / "notes"
     withheld = [int(lines[-1]) for path in notes.glob("*.struck") if (lines := path.read_text().split())]
     # No client may ever come to a node other than the leader.
-    is_routed = plan.has("to-leader untold-leader") and plan.has("all-to-leader election-at-heal read-only txn queue unique-ids")
+    is_routed = plan.has("to-leader untold-leader") and plan.has("all-to-leader election-at-heal read-only txn queue lock unique-ids")
     if is_routed and plan.nodes[0] not in plan.store["flawed"]:
         return Store.ALLOWED if withheld else Store.UNSTRUCK
     # These last for good, so a final read would have met them. Ids cannot be read.

@@ -57,7 +57,7 @@ def shape(nodes: str, holder: str, others: str) -> Change:
 def operation(f: str, kind: str) -> Json:
     """Its table in a protocol file."""
     key = "" if f in ("txn", "generate") else ', "key": {{ key }}'
-    value = "" if f in ("read", "list", "dequeue", "generate") else ', "value": {{ value }}'
+    value = "" if f in ("read", "list", "dequeue", "generate", "acquire") else ', "value": {{ value }}'
     table: Json = {"method": "POST", "path": "/", "body": f'{{"f": "{f}"{key}{value}}}'}
     table["answer"] = [{"status": 503, "outcome": "fail"}]
     if not value or f == "txn":
@@ -140,7 +140,7 @@ def chaos(plan: Plan) -> None:
 def flaw(plan: Plan) -> None:
     """Gives the flaw that was just drawn to one node or all, among those at which it would show."""
     nodes = plan.nodes
-    if plan.has("forgets stale") and plan.has("fronts queue unique-ids"):
+    if plan.has("forgets stale") and plan.has("fronts queue lock unique-ids"):
         nodes = nodes[:1]
     # A node that has lost files may end or refuse.
     if plan.has("wipe corrupt-file") and not plan.has(BAD_VERSIONS):
@@ -189,6 +189,8 @@ CUSTOM = {
 }
 # Keys that are written once keep a loss from being overwritten.
 ONCE = {"load.once": 0.3}
+# Many writes under one lock, so that each run has some under an old token.
+LOCK = {"load.keys": 1, "load.rate": 100, "load.mix": {"acquire": 1, "write": 3}}
 PREMISE = {"at": "0s", "node": "A", "f": "write", "key": "first", "value": "-900001", "premise": "A takes a write"}
 
 SHAPES = [
@@ -207,6 +209,7 @@ LOADS = [
     Feature("queue", 1, load("queue", "enqueue dequeue", "queue", {"load.mix": {"enqueue": 3, "dequeue": 1}})),
     Feature("bank", 1, load("bank", "open transfer read", "bank", lagging=True)),
     Feature("txn", 2, load("txn", "txn", "strict-serializable", {"load.burst": 2})),
+    Feature("lock", 1.5, load("lock", "acquire write release", "fencing", LOCK)),
     Feature("unique-ids", 1, load("unique-ids", "generate", "unique-ids")),
     Feature("custom", 2, load("custom", "put list", "", CUSTOM)),
 ]
@@ -224,6 +227,7 @@ OPTIONS = [
     Feature("slow-answers", 0.15, lambda p: p.store.update(answer_s=0.04)),
     Feature("refuses-a-while", 0.15, lambda p: p.store.update(busy_s=[begin := p.rng.uniform(0.6, 2), begin + 0.5])),
     Feature("warms-up", 0.15, lambda p: p.store.update(warm_up_s=0.8)),
+    Feature("fails-writes", 0.3, lambda p: p.store.update(fails_writes=0.2), needs="lock"),
     Feature("packets", 0.15, sets({"cluster.tcp": "packets"}), unless="single"),
     Feature("undeclared-port", 0.1, lambda p: p.store.update(peer_port=40000), unless="single"),
 ]
@@ -262,8 +266,9 @@ FLAWS = [
     Feature("exits", 1, flaw, unless=LAST_COPY),
     Feature("exits-once", 1, exits_once, unless=f"{LAST_COPY} rejoin"),
     Feature("forgets", 4, flaw, unless=LAST_COPY),
-    # A bank may show old balances, and the other two have no reads.
-    Feature("stale", 3, flaw, unless=f"{LAST_COPY} bank queue unique-ids"),
+    # A bank may show old balances, and the others have no reads.
+    Feature("stale", 3, flaw, unless=f"{LAST_COPY} bank queue lock unique-ids"),
+    Feature("ignores-tokens", 10, lambda p: p.store.update(ignores_tokens=True), needs="lock"),
     Feature("mute-version", 8, flaw, needs="upgrade rollback", unless=LAST_COPY),
     Feature("dead-version", 3, flaw, needs="upgrade rollback", unless=LAST_COPY),
 ]
@@ -319,6 +324,14 @@ SURROUNDINGS = [
     # The nodes of the other backends share the machine's network.
     *(Feature(how, 0.2, finds_holder, needs="local simulated compose", unless=f"single published-port {SEARCHES}") for how in SEARCHES.split()),
     Feature("log-file", 0.35, log_file, needs="local simulated compose"),
+    # The harness notices that only on its links.
+    Feature(
+        "keeps-late-writes",
+        0.7,
+        sets({"client.command": python("programs.py", "client keeps-late-writes")}),
+        needs="ignores-tokens",
+        unless="protocol-file external host",
+    ),
     Feature("no-excerpts", 0.15, sets({"cluster.excerpts": False})),
 ]
 
@@ -363,7 +376,7 @@ def election_at_heal(plan: Plan) -> None:
 
 ROLES = [
     Feature("roles", 0.6, tells_roles, needs="replicas", unless="grpc"),
-    Feature("leader-check", 0.7, sets({"checks.leader": "required"}), needs="roles", unless="set counter queue bank txn unique-ids custom"),
+    Feature("leader-check", 0.7, sets({"checks.leader": "required"}), needs="roles", unless="set counter queue lock bank txn unique-ids custom"),
     Feature("to-leader", 0.6, routes_to_leader, needs="roles"),
     Feature("standbys", 0.5, lambda p: p.store.update(standbys=True), needs="to-leader"),
     Feature("leaders-by-turns", 0.4, lambda p: p.store.update(leaders=p.nodes[:2]), needs="roles", unless="standbys"),
@@ -376,13 +389,13 @@ ROLES = [
     Feature("all-to-leader", 0.5, sets({"load.route": "leader"}), needs="to-leader untold-leader", unless="leaders-by-turns"),
     # Nothing but the final reads could show a copy that is stale by turns, and these are not repeated.
     Feature("only-final-reads", 0.3, sets({"load.mix": {"put": 1}}), needs="custom", unless="stale"),
-    # Other flaws would begin the election early. Queues and ids have no reads.
+    # Other flaws would begin the election early. Queues, locks and ids have no reads.
     Feature(
         "election-at-heal",
         0.6,
         election_at_heal,
         needs="to-leader",
-        unless="from-mid-load from-last-second from-restart read-only leaders-by-turns leader-check queue unique-ids",
+        unless="from-mid-load from-last-second from-restart read-only leaders-by-turns leader-check queue lock unique-ids",
     ),
     Feature("endless-election", 0.5, lambda p: p.store.update(election_s=1e9, reads_need_leader=False), needs="election-at-heal"),
 ]

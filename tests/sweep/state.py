@@ -1,5 +1,6 @@
 """What the operations of each load do to a single copy of the data."""
 
+from collections import Counter
 from typing import Any
 
 from wire import Json
@@ -24,6 +25,10 @@ def apply(kind: str, state: Json, op: Json) -> Json:
         case "read" | "list":
             empty: Json = {"register": None, "counter": 0, "bank": {}}
             output = state.get(key, empty.get(kind, []))
+        case "write" if kind == "lock":
+            if value["token"] < state.get(f"fence of {key}", 0):
+                return {"type": "fail", "error": "the token is old"}
+            state[f"fence of {key}"] = value["token"]
         case "write" | "open":
             state[key] = value
         case "add" if kind == "counter":
@@ -32,7 +37,8 @@ def apply(kind: str, state: Json, op: Json) -> Json:
             state[key] = [*state.get(key, []), value]
         case "dequeue":
             output, *state[key] = state.get(key) or [None]
-        case "generate":
+        # Each client gets the lock at once, as if the lease of its holder had run out.
+        case "generate" | "acquire":
             output = state[key] = state.get(key, 0) + 1
         case "transfer":
             accounts = dict(state.get(key, {}))
@@ -66,4 +72,7 @@ def missing(kind: str, forgotten: list[Json], later: list[Json]) -> int:
             return sum(map(len, replay(kind, forgotten).values()))
         case "unique-ids":
             return min(len(forgotten), len(later))
+        case "lock":
+            before, after = (Counter(op["key"] for op in ops if op["f"] == "acquire") for ops in (forgotten, later))
+            return (before & after).total()
     return len(forgotten)

@@ -14,6 +14,7 @@ import sys
 import threading
 import time
 from binascii import crc32
+from random import Random
 
 import over_grpc
 from flaw import Flaw
@@ -35,6 +36,7 @@ class Node:
         self.changed = threading.Condition()
         self.log: list[Json] = []
         self.caught_up = False
+        self.chance = Random(name)
         self.found: str | None = None
         if self.role in ("holder", "replica"):
             self.recover()
@@ -134,6 +136,8 @@ class Node:
             return REFUSAL
         if changes and self.role == "replica" and self.settings.get("standbys"):
             return {**REFUSAL, "leader": self.settings["holder"]}
+        if op["f"] == "write" and "passed" not in op and self.chance.random() < self.settings.get("fails_writes", 0):
+            return REFUSAL
         time.sleep(self.settings.get("answer_s", 0))
         if self.role == "front" or (self.role == "replica" and not reading):
             return self.ask_holder({**op, "passed": True})
@@ -144,6 +148,8 @@ class Node:
         with self.changed:
             kind = self.settings["kind"]
             answer = apply(kind, replay(kind, self.log[self.flaw.forgotten(self.log) :]), op)
+            if op["f"] == "write" and self.settings.get("ignores_tokens"):
+                answer = {"type": "ok"}
             if reading:
                 return self.flaw.stale(self.log, op) or answer
             if answer["type"] == "ok":

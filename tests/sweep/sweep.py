@@ -18,7 +18,7 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from backends import SSH, running
-from expect import FLAWS_OF_ROLES, Store, classify, cut_off
+from expect import PERMANENT_FLAWS, Store, classify, cut_off
 from features import draw
 from image import make_store
 from plan import Plan, toml
@@ -119,7 +119,7 @@ def summarize(runs: list[Run]) -> bool:
     """Prints the table, and tells whether the sweep has passed."""
     rows: dict[str, Counter[str]] = {}
     for run in sorted(runs, key=lambda run: (list(Store).index(run.store), run.plan.store["flaw"])):
-        flaw = next(filter(run.plan.has, FLAWS_OF_ROLES.split()), run.plan.store["flaw"] or "logs-fatal")
+        flaw = next(filter(run.plan.has, PERMANENT_FLAWS.split()), run.plan.store["flaw"] or "logs-fatal")
         name = f"flawed: {flaw}" if run.store is Store.FLAWED else run.store.value
         rows.setdefault(name, Counter())[run.verdict] += 1
     print(f"{'store':24}" + "".join(f"{column:>9}" for column in COLUMNS))

@@ -249,7 +249,7 @@ fn failures_that_chance_or_an_outage_explains_are_no_refusals() {
     let (old, new) = ("{:token 1 :value 1}", "{:token 2 :value 2}");
     let grants = [("acquire", "nil", "ok", "1"), ("acquire", "nil", "ok", "2")];
     let (accepted, refused) = (("write", new, "ok", new), ("write", old, "fail", old));
-    // Of the writes before the holder's last, half fail. Seven failures in a row are then rarer than one in a hundred.
+    // About half of the holder's writes fail. Seven failures in a row are then rarer than one in a hundred.
     let by_chance = [accepted, ("write", new, "fail", new)].repeat(8);
     let verdict = |late: Vec<_>| {
         let failing = [("write", new, "fail", new)].repeat(late.iter().filter(|op| **op == accepted).count());
@@ -263,7 +263,10 @@ fn failures_that_chance_or_an_outage_explains_are_no_refusals() {
         let output = format!("{old} :error {error}");
         check("fencing", &[&grants[..], &[accepted, ("write", old, "fail", &output)]].concat()).verdict
     };
-    assert_eq!([":stale-token", ":connection-refused"].map(failing_with), [Verdict::Valid, Verdict::Unknown]);
+    assert_eq!([":stale-token", "nil"].map(failing_with), [Verdict::Valid; 2]);
+    assert_eq!([":connection-refused", "\"invalid auth token\""].map(failing_with), [Verdict::Unknown; 2]);
+    let outage = [refused, ("write", new, "fail", new)].repeat(20);
+    assert_eq!(check("fencing", &[&grants[..], &[accepted], &outage].concat()).verdict, Verdict::Unknown);
 }
 
 #[test]

@@ -269,18 +269,13 @@ impl Calls {
         Calls::of(history, |op| matches!(op.level(), None | Some(Level::Plain)))
     }
 
-    /// Whether `f` takes effect only if a comparison allows it: a compare-and-set, or a write once there is a lock.
-    pub(super) fn compares(&self, f: &str) -> bool {
-        f == "cas" || f == "write" && self.functions.iter().any(|name| matches!(&**name, "acquire" | "lock"))
-    }
-
     fn of(history: &History, wanted: impl Fn(&Op) -> bool) -> Option<Calls> {
         let mut calls = Calls::new();
         calls.calls.reserve(history.ops.len());
         for op in history.ops.iter().filter(|op| op.snapshot.is_none() && wanted(op)) {
             let Some(f) = single_copy_name(&op.f) else { continue };
             let output = match (op.outcome, f) {
-                (Outcome::Fail, f) if calls.compares(f) => output_of_failure(f, op.error.as_deref()),
+                (Outcome::Fail, "cas") => output_of_failed_cas(op.error.as_deref()),
                 _ => op.output().clone(),
             };
             let call = Call {
@@ -411,14 +406,12 @@ fn with_operations<'a>(
     })
 }
 
-/// The [output](Call::output) of an operation that [compares](Calls::compares), and failed with `error`.
-pub(super) fn output_of_failure(f: &str, error: Option<&str>) -> Value {
-    /// Words of errors which say that the comparison was made. Other tools record nothing else that tells.
+/// The [output](Call::output) of a compare-and-set that failed with `error`.
+pub(super) fn output_of_failed_cas(error: Option<&str>) -> Value {
+    /// Words of errors which say that the comparison was made.
     const MISMATCH: [&str; 3] = ["mismatch", "precondition", "compare"];
-    const OLD_TOKEN: [&str; 3] = ["stale", "fenc", "token"];
-    let mut words = MISMATCH.iter().chain(OLD_TOKEN.iter().filter(|_| f == "write"));
     match error.map(str::to_ascii_lowercase) {
-        Some(error) if !words.any(|word| error.contains(word)) => Value::Text("error".into()),
+        Some(error) if !MISMATCH.iter().any(|word| error.contains(word)) => Value::Text("error".into()),
         _ => Value::Nil,
     }
 }

@@ -131,9 +131,9 @@ impl Lock {
         self.grants.iter().filter_map(pair).collect()
     }
 
-    fn is_released(&self, acquire: u32) -> bool {
+    fn release_of(&self, acquire: u32) -> Option<u32> {
         let at = self.grants.binary_search_by_key(&acquire, |grant| grant.acquire);
-        at.is_ok_and(|at| self.grants[at].release.is_some())
+        self.grants[at.ok()?].release
     }
 }
 
@@ -203,7 +203,7 @@ fn judge_holders(calls: &Calls, _: &CheckOptions) -> Result<PlainResult, String>
 /// A token, and the index of the call that has it.
 type Token = (i128, u32);
 
-/// The highest probability with which a resource that ignores tokens may pass, because it fails writes at random.
+/// Refusals show nothing if random failures, at the rate that was seen, give as many with a higher probability than this.
 const BY_CHANCE: f64 = 0.01;
 
 /// What the failures of writes show of the resource.
@@ -215,14 +215,15 @@ struct Failures {
     stale_apart: usize,
     /// Writes under an overtaken token that failed with an error.
     unclear: usize,
-    /// Writes whose token was current, as a later write under no greater one was accepted; and how many of them failed.
+    /// Writes whose token was current, and how many of them failed. It was if its holder was the newest and had not begun to
+    /// release it, or if a later write under no greater token was accepted.
     current: u32,
     current_failed: u32,
 }
 
 impl Failures {
     /// Adds the writes under one lock. Each list is in order of invocation.
-    fn add(&mut self, calls: &Calls, accepted: &[Token], failed: &[Token]) {
+    fn add(&mut self, calls: &Calls, lock: &Lock, granted: &[Token], accepted: &[Token], failed: &[Token]) {
         let call = |token: &Token| &calls.calls[token.1 as usize];
         let (refused, unclear): (Vec<Token>, Vec<Token>) =
             failed.iter().partition(|write| call(write).output == ValueId::NIL);
@@ -237,7 +238,15 @@ impl Failures {
 
         // With positions and tokens reversed, the highest before a position is the lowest after it.
         let lowest = Highest::of(accepted.iter().map(|write| (!call(write).invoke, Reverse(write.0))));
-        let is_current = |write: &&Token| lowest.before(!call(write).ret).is_some_and(|low| low.0 <= write.0);
+        let newest = Highest::of(granted.iter().map(|grant| (call(grant).invoke, *grant)));
+        let is_current = |write: &&Token| {
+            let ret = call(write).ret;
+            let is_held = |(token, acquire): Token| {
+                token == write.0
+                    && lock.release_of(acquire).is_none_or(|at| ret < calls.calls[at as usize].invoke)
+            };
+            newest.before(ret).is_some_and(is_held) || lowest.before(!ret).is_some_and(|low| low.0 <= write.0)
+        };
         let [passed, failed] =
             [accepted, &refused].map(|writes| writes.iter().filter(is_current).count() as u32);
         self.current += passed + failed;
@@ -257,7 +266,8 @@ impl Failures {
         } else if stale == 0 {
             Some(format!(
                 "writes under an old token failed ({unclear}), but none is known to have failed for its token: an outage fails writes \
-                 too, and so does a client program that does not send them. Send each write, and leave pauses between faults"
+                 too, and so does a client program that does not send them. Send each write, and leave pauses between faults. In \
+                 another tool's history, record a refusal without an error, or with the error `stale-token`"
             ))
         } else {
             (rate.powf(stale_apart as f64) > BY_CHANCE).then(|| {
@@ -298,7 +308,7 @@ fn judge_tokens(calls: &Calls, _: &CheckOptions) -> Result<PlainResult, String> 
         tokens.sort_unstable();
         let may_be_one_client = |earlier: u32, later: u32| {
             ended.get(&call(earlier).process).is_some_and(|end| *end < call(later).invoke)
-                && !lock.is_released(earlier)
+                && lock.release_of(earlier).is_none()
         };
         let equal =
             tokens.windows(2).filter(|two| two[0].0 == two[1].0 && !may_be_one_client(two[0].1, two[1].1));
@@ -327,7 +337,7 @@ fn judge_tokens(calls: &Calls, _: &CheckOptions) -> Result<PlainResult, String> 
             violations.add(clashes.len() as u64, proof(calls, "old-token", key, ops, story));
         }
 
-        failures.add(calls, &accepted, &failed);
+        failures.add(calls, &lock, &tokens, &accepted, &failed);
         let clashes = overtaken(calls, &accepted, &accepted);
         stale += clashes.len() as u64;
         if let Some(&((high, earlier), (low, later))) = clashes.first() {

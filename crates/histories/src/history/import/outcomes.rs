@@ -4,7 +4,7 @@ use serde_json::Value as Json;
 
 use super::event::Event;
 use super::reading::OtherReading;
-use crate::history::calls::{Call, Calls, ValueId, output_of_failure};
+use crate::history::calls::{Call, Calls, ValueId, output_of_failed_cas};
 use crate::history::{Outcome, Value};
 
 const UNCLEAR_CAS: &str = "a compare-and-set completes ok with a value that does not show whether it wrote, and that \
@@ -19,11 +19,22 @@ pub(super) fn is_refusal(f: &str, input: &Value) -> bool {
     }
 }
 
-/// The [output](Call::output) of a failed operation that [compares](Calls::compares). Old logs of other tools have the
-/// error in place of the value.
-pub(super) fn failure_of(f: &str, event: &Event, is_ours: bool) -> Value {
+/// The [output](Call::output) of a compare-and-set that failed. Old logs of other tools have the error in place of the
+/// value.
+pub(super) fn failure_of_cas(event: &Event, is_ours: bool) -> Value {
     let error = Some(event.value).filter(|value| value.is_string() && !is_ours).or(event.error);
-    output_of_failure(f, error.map(Json::to_string).as_deref())
+    output_of_failed_cas(error.map(Json::to_string).as_deref())
+}
+
+/// The [output](Call::output) of a write that failed in another tool's history. Under a lock, an error may be that of an outage.
+pub(super) fn failure_of_write(event: &Event, calls: &Calls) -> Value {
+    let has_lock = || calls.functions.iter().any(|name| matches!(&**name, "acquire" | "lock"));
+    match event.error {
+        Some(error) if !error.is_null() && error != "stale-token" && has_lock() => {
+            Value::Text("error".into())
+        }
+        _ => Value::Nil,
+    }
 }
 
 /// The history in which each compare-and-set failed whose answer does not show its success; `None` if there is none.

@@ -6,7 +6,7 @@ use super::clients::{NAMED, Names};
 use super::echo::contradiction;
 use super::event::{Actor, Event, EventType, NO_FUNCTION};
 use super::order::{Order, Time, Times};
-use super::outcomes::{failure_of, is_refusal};
+use super::outcomes::{failure_of_cas, failure_of_write, is_refusal};
 use super::reading::OtherReading;
 use super::steps::{steps, with_reads_of_nil};
 use super::tuples::Tuples;
@@ -434,12 +434,14 @@ impl<'a> Pairing<'a> {
             } else if output != ValueId::NIL && output != invoked.input {
                 self.check_output(client, &invoked, output, pending.line)?;
             }
+        } else if outcome == Outcome::Fail && !self.is_verbatim && self.calls.name(&invoked) == "cas" {
+            output = self.calls.values.intern(failure_of_cas(event, self.is_ours()));
         } else if outcome == Outcome::Fail
             && !self.is_verbatim
-            && self.calls.compares(self.calls.name(&invoked))
+            && !self.is_ours()
+            && self.calls.name(&invoked) == "write"
         {
-            let failure = failure_of(self.calls.name(&invoked), event, self.is_ours());
-            output = self.calls.values.intern(failure);
+            output = self.calls.values.intern(failure_of_write(event, &self.calls));
         }
         self.calls.has_errors |= outcome == Outcome::Fail && event.error.is_some();
         if outcome != Outcome::Info {

@@ -1,5 +1,7 @@
 //! Runs of the loads with compare-and-set, counters, queues and banks, as far as a run differs from other histories.
 
+use std::path::Path;
+
 use harness::check::{CheckMode, Run, Verdict, judge};
 use harness::loads::RunRecord;
 
@@ -44,7 +46,8 @@ fn settled(build: Build, f: &str, rounds: &[[Option<&str>; 3]]) -> Build {
 }
 
 fn verdict(check: &str, build: &Build) -> Verdict {
-    judge([(check, CheckMode::Required)], &Run::prepared(&mut build.parse().into())).remove(0).2.verdict
+    let mut record = RunRecord::read_from(build.text().as_bytes(), Path::new("by-hand.jsonl"), None).unwrap();
+    judge([(check, CheckMode::Required)], &Run::prepared(&mut record)).remove(0).2.verdict
 }
 
 const WRITTEN: [&str; 4] = ["write", "1", "ok", "1"];

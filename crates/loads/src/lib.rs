@@ -33,6 +33,7 @@ pub use generator::{CatchUp, FIRST_NUMBER, Generator, Invoke, Settings, Turn, pa
 pub use histories::history::Keys;
 pub use inputs::{Inputs, Values};
 pub use load::{Load, Replica};
+pub use lock::WRITE as FENCED_WRITE;
 pub use op::{Effect, OpSpec, Shape};
 pub use record::RunRecord;
 pub use registry::{IMPLIED, LOADS, OF_MAELSTROM, find, guess, names, spec, spec_in};

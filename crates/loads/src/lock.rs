@@ -11,7 +11,7 @@ use crate::op::{Effect, OpSpec, Shape};
 /// Returns a fencing token, which grows from holder to holder. It fails if another client holds the lock.
 static ACQUIRE: OpSpec = OpSpec { output: Shape::Token, ..refusable("acquire", Shape::Nothing) };
 /// The resource must refuse it if it has accepted a greater token.
-static WRITE: OpSpec = refusable("write", Shape::Record(&["token", "value"]));
+pub static WRITE: OpSpec = refusable("write", Shape::Record(&["token", "value"]));
 static RELEASE: OpSpec = refusable("release", Shape::Token);
 
 const fn refusable(name: &'static str, input: Shape) -> OpSpec {

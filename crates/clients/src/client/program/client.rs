@@ -111,7 +111,7 @@ impl Client for ProgramClient {
     ) -> BoxFuture<'a, Answer> {
         Box::pin(async move {
             // `fencing` takes a failed write for a sign that the resource compares tokens.
-            let is_fenced = request.f == "write" && self.protocol.is_for(&loads::LOCK);
+            let is_fenced = request.f == loads::FENCED_WRITE.name && self.protocol.is_for(&loads::LOCK);
             let before = is_fenced.then(|| self.sent()).flatten();
             let mut answer = self.perform(request, timeout, exchange).await;
             if answer.outcome == Outcome::Fail && before.is_some() && before == self.sent() {

@@ -22,6 +22,8 @@ use std::path::Path;
 
 use self::line::{Names, Process, RunLine};
 use self::operations::Operations;
+#[doc(hidden)]
+pub use self::operations::UNSENT;
 pub use self::problem::{MAX_LINE, Problem, ReadError};
 use super::assertion::{self, Assertions};
 use super::machine::{self, MachineEvidence};
@@ -45,10 +47,6 @@ pub fn read_from(source: impl BufRead, name: &Path) -> Result<History, ReadError
 
 /// A history, and what its faults did to the machines of its nodes.
 pub type WithMachines = (History, Vec<MachineEvidence>);
-
-/// The member of a failed write's recorded `fields` which says that the client program has sent nothing to any node.
-#[doc(hidden)]
-pub const UNSENT: &str = "/unsent";
 
 /// All that the harness has recorded and a [`History`] has no place for.
 #[derive(Clone, Debug, Default)]

@@ -3,7 +3,6 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use super::UNSENT;
 use super::line::{Names, RunLine};
 use super::problem::Problem;
 use crate::history::event::{Number, Version};
@@ -13,6 +12,9 @@ use crate::history::routed::{MISMATCH, MISMATCHED};
 use crate::history::spelling::Detector;
 use crate::history::syntax::json::Token;
 use crate::history::syntax::line::Details;
+
+/// The member of a failed write's recorded `fields` which says that the client program has sent nothing to any node.
+pub const UNSENT: &str = "/unsent";
 
 #[derive(Default)]
 pub(super) struct Operations {

@@ -1,10 +1,7 @@
 //! What a run must see before it is valid.
 
-use std::path::Path;
-
 use harness::check::evidence::{self, Because};
 use harness::check::{CheckMode, Run, judge};
-use harness::loads::RunRecord;
 use harness::report::{Results, RunFacts};
 use serde_json::{Value as Json, json};
 
@@ -45,17 +42,13 @@ fn ended(build: Build, ending: Json) -> Build {
     build.event(1900, "ending", None, &ending.to_string()).event(1901, "phase", None, "\"done\"")
 }
 
-fn record(build: &Build) -> RunRecord {
-    RunRecord::read_from(build.text().as_bytes(), Path::new("h"), None).unwrap()
-}
-
 fn stalled(build: &Build, to_leader: &[&str]) -> Vec<Option<String>> {
     let to_leader = Vec::from_iter(to_leader.iter().map(ToString::to_string));
-    evidence::stalled(&Run::prepared(&mut record(build)), &to_leader)
+    evidence::stalled(&Run::prepared(&mut build.record()), &to_leader)
 }
 
 fn results(build: &Build, check: &str) -> Results {
-    let mut record = record(build);
+    let mut record = build.record();
     let run = Run::prepared(&mut record);
     let results = Results::build(&run, judge([(check, CheckMode::Required)], &run), RunFacts::default());
     assert!(

@@ -1,10 +1,7 @@
 //! The table of kinds of violation, and the headlines, hints and advice that reports take from it and from the workload.
 
-use std::path::Path;
-
 use harness::check::kinds::{self, KINDS};
 use harness::check::{CheckMode, MAX_VIOLATIONS, Mistake, Run, Verdict, judge, names};
-use harness::loads::RunRecord;
 use harness::report::build::RunFacts;
 use harness::report::results::{CheckRow, Results};
 
@@ -16,7 +13,7 @@ use crate::sets::{add, done, round, settling};
 fn row(build: &Build, declared: &str, check: &str) -> CheckRow {
     let mut build = build.clone();
     build.contract.insert_str(1, declared);
-    let mut record = RunRecord::read_from(build.text().as_bytes(), Path::new("h.jsonl"), None).unwrap();
+    let mut record = build.record();
     let run = Run::prepared(&mut record);
     Results::build(&run, judge([(check, CheckMode::Required)], &run), RunFacts::default()).checks.remove(0)
 }

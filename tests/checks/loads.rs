@@ -1,7 +1,5 @@
 //! Runs of the loads with compare-and-set, counters, queues and banks, as far as a run differs from other histories.
 
-use std::path::Path;
-
 use harness::check::{CheckMode, Run, Verdict, judge};
 use harness::loads::RunRecord;
 
@@ -46,7 +44,7 @@ fn settled(build: Build, f: &str, rounds: &[[Option<&str>; 3]]) -> Build {
 }
 
 fn verdict(check: &str, build: &Build) -> Verdict {
-    let mut record = RunRecord::read_from(build.text().as_bytes(), Path::new("by-hand.jsonl"), None).unwrap();
+    let mut record = build.record();
     judge([(check, CheckMode::Required)], &Run::prepared(&mut record)).remove(0).2.verdict
 }
 

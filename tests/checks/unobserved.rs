@@ -1,9 +1,6 @@
 //! A cluster that ran already, or on a host that was lost: what is not seen of it proves nothing.
 
-use std::path::Path;
-
 use harness::check::{CheckMode, CheckResult, Run, Verdict, judge};
-use harness::loads::RunRecord;
 
 use crate::build::{Build, history};
 
@@ -21,7 +18,7 @@ fn with_command(build: Build) -> Build {
 }
 
 fn judged(build: &Build, check: &str) -> CheckResult {
-    let mut record = RunRecord::read_from(build.text().as_bytes(), Path::new("by-hand.jsonl"), None).unwrap();
+    let mut record = build.record();
     judge([(check, CheckMode::Required)], &Run::prepared(&mut record)).remove(0).2
 }
 

@@ -4,6 +4,7 @@ use std::path::Path;
 
 use harness::check::{CHECKS, Check, CheckResult, Verdict, find};
 use harness::history::{History, reader};
+use harness::loads::RunRecord;
 use harness::loads::register::REGISTER;
 
 use crate::events;
@@ -164,6 +165,11 @@ impl Build {
         let text = self.text();
         reader::read_from(text.as_bytes(), Path::new("by-hand.jsonl"))
             .unwrap_or_else(|error| panic!("{error}\n{text}"))
+    }
+
+    /// The history with all else that a run records, which [`Build::parse`] drops.
+    pub fn record(&self) -> RunRecord {
+        RunRecord::read_from(self.text().as_bytes(), Path::new("by-hand.jsonl"), None).unwrap()
     }
 
     pub fn judge(&self, check: &str) -> CheckResult {

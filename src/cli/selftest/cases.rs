@@ -52,7 +52,7 @@ impl Case {
         }
     }
 
-    /// Values for `--set`, with which a busy machine still shows the bug.
+    /// Values for `--set`, with which the bug shows with every seed, also on a busy machine.
     pub fn settings(&self) -> &'static [&'static str] {
         match self.bug {
             // Refusals count once an election is overdue, and every wait for a CPU during the outage postpones that. With the 3 s of
@@ -67,6 +67,12 @@ impl Case {
                 "load.duration=14s",
                 "fault=[{at='1s',every='2500ms',for='200ms',power-loss={node='all',at-sync=1}}]",
             ],
+            // These hit only about six writes of a run. If later writes replace all six, or they are deletes of absent keys, the run
+            // is rightly valid. So each write gets a key of its own.
+            Some("drops-few") if self.workload.starts_with("quorum/lab/") => {
+                &["load.once=1", "load.mix={strong-read=1,write=1}", "load.route={write='leader'}"]
+            }
+            Some("drops-few" | "sends-not-all") if self.system() == "lww" => &["load.once=1"],
             _ => &[],
         }
     }

@@ -4,6 +4,7 @@ use clap::{Parser, ValueEnum};
 
 use super::*;
 use nodes::{broadcast, lww, maelstrom, pubsub, quorum};
+use workload::{Overrides, Workload};
 
 #[derive(Parser)]
 struct Line {
@@ -95,6 +96,22 @@ fn every_shipped_workload_is_there() {
     // The self-test writes no protocol files beside them.
     let texts = SHIPPED.iter().map(|name| built_in::text(name.trim_end_matches(".toml")).unwrap());
     assert_eq!(texts.flat_map(str::lines).find(|line| line.starts_with("protocol = \"../")), None);
+}
+
+#[test]
+fn nothing_hides_a_write_that_a_rare_bug_loses() {
+    let long = selected(&args(&["--lab2"])).unwrap();
+    let losing: Vec<_> = long
+        .iter()
+        .filter(|case| case.is_long() && matches!(case.bug, Some("drops-few" | "sends-not-all")))
+        .collect();
+    assert!(!losing.is_empty());
+    for case in losing {
+        let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("workloads").join(case.workload);
+        let sets = case.settings().iter().map(|setting| (*setting).to_owned()).collect();
+        let load = Workload::load(&path, &Overrides { sets, ..Overrides::default() }).unwrap().load;
+        assert!(load.once >= 1.0 && load.mix.iter().all(|(f, _)| f != "delete"), "{case:?}");
+    }
 }
 
 #[test]

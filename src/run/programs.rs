@@ -18,7 +18,7 @@ use clients::client::Protocol;
 use clients::client::program::{Ended, Launcher, Mistake, NodeAddress, ProgramSettings, Programs};
 use clients::load::Plan;
 use cluster::{Cluster, ClusterError, NodeSpec};
-use network::LinkMeter;
+use network::{LinkMeter, Sought};
 use reports::results::Failure;
 use workload::PeerFacts;
 use workload::fault::CLIENTS;
@@ -162,6 +162,10 @@ impl Launcher for ClusterLauncher {
 
     fn sent_to(&self, place: usize) -> Option<u64> {
         self.links.get(place).map(LinkMeter::bytes)
+    }
+
+    fn look_for(&self, sought: &Arc<Sought>) {
+        self.links.iter().for_each(|link| link.look_for(sought));
     }
 
     fn shut_down(&self) -> Result<(), String> {

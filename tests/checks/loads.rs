@@ -72,13 +72,13 @@ fn a_write_that_an_outage_may_have_failed_does_not_show_that_tokens_are_compared
     let mut referred = served_on("A");
     let failure = referred.events.iter_mut().find(|(at, _)| *at == 301).unwrap();
     failure.1 += r#","claim":{"leader":"B"}"#;
-    // A client program has failed the write at 300 ms by itself. Another client's bytes hid that of the one at 400 ms.
-    let mut unsent = write(served_on("A"), 400, "A", 1, "fail");
-    unsent.events.iter_mut().find(|(at, _)| *at == 301).unwrap().1 += r#","fields":{"/unsent":true}"#;
+    let mut unconfirmed = served_on("A");
+    let failure = unconfirmed.events.iter_mut().find(|(at, _)| *at == 301).unwrap();
+    failure.1 += r#","fields":{"/unconfirmed":true}"#;
     let mut worded = served_on("A");
     worded.events.iter_mut().find(|(at, _)| *at == 301).unwrap().1 += r#","error":"no""#;
     let cases = [
-        ("the program keeps writes back", unsent, Verdict::Unknown),
+        ("the program may have failed it", unconfirmed, Verdict::Unknown),
         ("the words of the error decide nothing", worded, Verdict::Valid),
         ("A goes on serving", served_on("A"), Verdict::Valid),
         ("a fault lasts throughout", served_on("A").isolate("C", 50, 600), Verdict::Valid),

@@ -86,5 +86,5 @@ for line in sys.stdin:
     try:
         answer = {"type": "ok", "value": perform(request["f"], request.get("key"), request.get("value"))}
     except RefusedError:
-        answer = {"type": "fail"}
+        answer = {"type": "fail", "error": "stale-token" if request["f"] == "write" else "refused"}
     print(json.dumps({"id": request["id"], **answer}), flush=True)

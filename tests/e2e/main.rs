@@ -58,6 +58,7 @@ mod python;
 mod quorum;
 mod recorded;
 mod redis;
+mod refusals;
 mod reticent;
 mod selftest;
 mod serve;

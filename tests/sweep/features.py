@@ -324,13 +324,20 @@ SURROUNDINGS = [
     # The nodes of the other backends share the machine's network.
     *(Feature(how, 0.2, finds_holder, needs="local simulated compose", unless=f"single published-port {SEARCHES}") for how in SEARCHES.split()),
     Feature("log-file", 0.35, log_file, needs="local simulated compose"),
-    # The harness notices that only on its links.
     Feature(
         "keeps-late-writes",
         0.7,
         sets({"client.command": python("programs.py", "client keeps-late-writes")}),
         needs="ignores-tokens",
-        unless="protocol-file external host",
+        unless="protocol-file",
+    ),
+    # No link shows that its writes are sent.
+    Feature(
+        "names-refusals",
+        1,
+        lambda p: p.store.update(names_refusals=True),
+        needs="external host",
+        unless=" ".join(it.name for it in LOADS if it.name != "lock"),
     ),
     Feature("no-excerpts", 0.15, sets({"cluster.excerpts": False})),
 ]

@@ -35,6 +35,8 @@ def perform(node: Json, request: Json) -> None:
         token, key = request["value"]["token"], request["key"]
         NEWEST_TOKENS[key] = max(token, NEWEST_TOKENS.get(key, 0))
         if token < NEWEST_TOKENS[key]:
+            # Its link is not silent meanwhile.
+            ask(node["host"], node["port"], {}, 0.8)
             return say({"id": request["id"], "type": "fail", "error": "the token is old"})
     answer = watch(node, request) if request["f"] == "subscribe" else ask(node["host"], node["port"], request, 0.8)
     say({"id": request["id"], **answer})

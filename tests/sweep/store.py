@@ -150,6 +150,8 @@ class Node:
             answer = apply(kind, replay(kind, self.log[self.flaw.forgotten(self.log) :]), op)
             if op["f"] == "write" and self.settings.get("ignores_tokens"):
                 answer = {"type": "ok"}
+            if op["f"] == "write" and answer["type"] == "fail" and self.settings.get("names_refusals"):
+                answer["error"] = "stale-token"
             if reading:
                 return self.flaw.stale(self.log, op) or answer
             if answer["type"] == "ok":

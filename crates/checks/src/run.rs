@@ -39,8 +39,8 @@ pub struct Run<'h> {
     pub suspensions: &'h [Suspension],
     /// How a reply answers something else than was asked, by the index of the operation.
     pub mismatches: &'h BTreeMap<u64, String>,
-    /// The indices of the writes under a lock that a client program has failed without sending anything.
-    pub unsent: &'h BTreeSet<u64>,
+    /// The indices of the writes under a lock that a client program may have failed by itself.
+    pub unconfirmed: &'h BTreeSet<u64>,
     /// The name of the workload in Maelstrom's protocol, if the nodes speak that.
     pub maelstrom: Option<&'h str>,
     /// The workload's advice, by kind of violation.
@@ -111,7 +111,7 @@ impl<'h> Run<'h> {
             assertions: &observed.assertions,
             suspensions,
             mismatches,
-            unsent: &observed.unsent,
+            unconfirmed: &observed.unconfirmed,
             maelstrom,
             hints,
             shards,
@@ -147,10 +147,10 @@ impl<'h> Run<'h> {
 
     /// A part of this run's history, to be judged by itself.
     pub(crate) fn part<'p>(&'p self, history: &'p History) -> Run<'p> {
-        let Run { mismatches, unsent, maelstrom, shards, setup, delivery, watched, .. } = *self;
+        let Run { mismatches, unconfirmed, maelstrom, shards, setup, delivery, watched, .. } = *self;
         Run {
             mismatches,
-            unsent,
+            unconfirmed,
             maelstrom,
             shards,
             setup,
@@ -163,7 +163,7 @@ impl<'h> Run<'h> {
     fn of(history: &'h History, load: &'static Load, goals: Goals) -> Self {
         static NO_ASSERTIONS: Assertions = Assertions { sightings: Vec::new(), gaps: Vec::new() };
         static NONE: BTreeMap<u64, String> = BTreeMap::new();
-        static ALL_SENT: BTreeSet<u64> = BTreeSet::new();
+        static ALL_CONFIRMED: BTreeSet<u64> = BTreeSet::new();
         static NO_HINTS: BTreeMap<String, String> = BTreeMap::new();
         Run {
             history,
@@ -175,7 +175,7 @@ impl<'h> Run<'h> {
             assertions: &NO_ASSERTIONS,
             suspensions: &[],
             mismatches: &NONE,
-            unsent: &ALL_SENT,
+            unconfirmed: &ALL_CONFIRMED,
             maelstrom: None,
             hints: &NO_HINTS,
             shards: &[],
@@ -246,7 +246,7 @@ impl<'h> Run<'h> {
             let mut calls = Calls::from_history(self.history)?;
             swaps::mark_failures(&mut calls);
             if self.load == &loads::LOCK {
-                fenced::mark_failures(&mut calls, self.history, self.unsent);
+                fenced::mark_failures(&mut calls, self.history, self.unconfirmed);
             }
             let finals = final_answers::of(self.history, self.load);
             let finals = finals.chain(final_answers::of_transactions(self.history));

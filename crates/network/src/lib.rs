@@ -65,6 +65,7 @@ pub use self::bypass::{AddressMap, Bypass, BypassReport};
 pub use self::error::{LinkProblem, NetworkError};
 pub use self::link::counters::LinkCounters;
 pub use self::link::policy::{DatagramFaults, Impairment, LinkPolicy};
+pub use self::link::sought::Sought;
 pub use self::link::tap::Piece;
 pub use self::link::transfers::Transfer;
 pub use self::resolver::RESOLVER;
@@ -526,6 +527,11 @@ pub struct LinkMeter(Arc<DirectedLink>);
 impl LinkMeter {
     pub fn bytes(&self) -> u64 {
         self.0.counters.bytes.load(Ordering::Relaxed)
+    }
+
+    /// Looks for `sought` in all that enters the link from now on.
+    pub fn look_for(&self, sought: &Arc<Sought>) {
+        self.0.tap.search.add(sought);
     }
 }
 

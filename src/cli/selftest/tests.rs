@@ -100,11 +100,8 @@ fn every_shipped_workload_is_there() {
 
 #[test]
 fn nothing_hides_a_write_that_a_rare_bug_loses() {
-    let long = selected(&args(&["--lab2"])).unwrap();
-    let losing: Vec<_> = long
-        .iter()
-        .filter(|case| case.is_long() && matches!(case.bug, Some("drops-few" | "sends-not-all")))
-        .collect();
+    let is_rare = |case: &&Case| case.is_long() && matches!(case.bug, Some("drops-few" | "sends-not-all"));
+    let losing: Vec<_> = CASES.iter().filter(is_rare).collect();
     assert!(!losing.is_empty());
     for case in losing {
         let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("workloads").join(case.workload);

@@ -2,9 +2,7 @@
 //!
 //! A node that is down, cut off or no leader fails every write, and no check reads the words of an error. So a failure
 //! counts as a refusal only if its node accepted a write before and after it, and no fault or restart began or ended between these.
-//!
-//! A client program may also fail a write by itself, as it knows that it has released the lock. That shows only if no other client
-//! sends anything meanwhile, so no failure counts once a part of them was seen to be unsent.
+//! Nor does one count that a client program may have made by itself, which the history marks.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -13,11 +11,8 @@ use histories::history::{History, Op, Outcome, Value};
 
 use super::followers::refers;
 
-/// One in so many failures may be unsent for a passing reason, such as a restart of the program.
-const UNSENT_ONE_IN: usize = 20;
-
-/// Marks each other failed write as one that may not have compared its token. `unsent` has indices of operations.
-pub fn mark_failures(calls: &mut Calls, history: &History, unsent: &BTreeSet<u64>) {
+/// Marks each other failed write as one that may not have compared its token. `unconfirmed` has indices of operations.
+pub fn mark_failures(calls: &mut Calls, history: &History, unconfirmed: &BTreeSet<u64>) {
     let faults = history.faults.iter().flat_map(|fault| [Some(fault.began_ns), fault.ended_ns]);
     let starts = history.lives.values().flatten().map(|life| life.started_ns);
     let mut upsets: Vec<u64> = faults.flatten().chain(starts).collect();
@@ -40,16 +35,11 @@ pub fn mark_failures(calls: &mut Calls, history: &History, unsent: &BTreeSet<u64
         span.is_some_and(|&(from_ns, to_ns)| from_ns < op.invoked_ns && op.returned_ns < Some(to_ns))
     };
     let is_failed_write = |op: &&Op| op.outcome == Outcome::Fail && &*op.f == "write";
-    let unexplained = history.ops.iter().filter(is_failed_write).filter(|op| was_serving(op) && !refers(op));
-    let (kept_back, mut refused): (BTreeSet<u64>, BTreeSet<u64>) =
-        unexplained.map(|op| op.index).partition(|index| unsent.contains(index));
-    if kept_back.len() * UNSENT_ONE_IN > kept_back.len() + refused.len() {
-        refused.clear();
-    }
+    let is_refused = |op: &Op| was_serving(op) && !refers(op) && !unconfirmed.contains(&op.index);
     let error = calls.values.intern(Value::Text("failed".into()));
     for call in calls.calls.iter_mut().filter(|call| call.outcome == Outcome::Fail) {
         if let Some(op) = history.op(call.invoke.into()).filter(is_failed_write) {
-            call.output = if refused.contains(&op.index) { ValueId::NIL } else { error };
+            call.output = if is_refused(op) { ValueId::NIL } else { error };
         }
     }
 }

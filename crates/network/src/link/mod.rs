@@ -3,6 +3,7 @@
 pub(super) mod counters;
 mod draws;
 pub(super) mod policy;
+pub(super) mod sought;
 pub(super) mod tap;
 pub(super) mod transfers;
 pub(super) mod transit;

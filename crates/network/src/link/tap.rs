@@ -6,6 +6,8 @@ use std::time::Instant;
 use bytes::{Bytes, BytesMut};
 use parking_lot::Mutex;
 
+use super::sought::Search;
+
 /// Maximum bytes kept per direction until taken; the excess is not copied.
 const MOST: usize = 1 << 20;
 /// Bytes allocated at once. An allocation for each piece, freed by another thread, costs more than the copy.
@@ -30,6 +32,7 @@ pub struct Piece {
 pub(crate) struct Tap {
     wanted: AtomicBool,
     copied: Mutex<Copied>,
+    pub search: Search,
 }
 
 /// What was copied since the last call.
@@ -66,6 +69,7 @@ impl Tap {
     }
 
     fn copy(&self, bytes: &[u8], piece: impl FnOnce(Bytes, Instant) -> Piece) {
+        self.search.look_at(bytes);
         if bytes.is_empty() || !self.wanted.load(Relaxed) {
             return;
         }

@@ -6,6 +6,7 @@ use std::time::Duration;
 use futures_util::future::BoxFuture;
 
 use super::performer::Performer;
+use super::refusals;
 use super::stream::Subscription;
 use super::words::{self, Question};
 use crate::client::answer::{Answer, Purpose};
@@ -15,7 +16,6 @@ use crate::client::performing::READY;
 use crate::client::protocol::Protocol;
 use crate::client::request::Request;
 use histories::history::Outcome;
-use histories::history::reader::UNSENT;
 use loads::watch::Watch;
 
 #[derive(Debug)]
@@ -29,13 +29,6 @@ pub(in crate::client) struct ProgramClient {
 }
 
 impl ProgramClient {
-    /// How many bytes the program has sent to all nodes; `None`: that is not seen, or it does not talk to them.
-    fn sent(&self) -> Option<u64> {
-        let launcher = &self.performer.programs()?.launcher;
-        let each = (0..self.performer.nodes().len()).map(|place| launcher.sent_to(place));
-        each.sum::<Option<u64>>().filter(|bytes| *bytes > 0)
-    }
-
     async fn perform(
         &mut self,
         request: &Request<'_>,
@@ -110,12 +103,12 @@ impl Client for ProgramClient {
         exchange: Option<&'a mut Exchange>,
     ) -> BoxFuture<'a, Answer> {
         Box::pin(async move {
-            // `fencing` takes a failed write for a sign that the resource compares tokens.
             let is_fenced = request.f == loads::FENCED_WRITE.name && self.protocol.is_for(&loads::LOCK);
-            let before = is_fenced.then(|| self.sent()).flatten();
+            let programs = self.performer.programs().filter(|_| is_fenced);
+            let value = programs.map(|programs| refusals::look_for_value(programs, request.value));
             let mut answer = self.perform(request, timeout, exchange).await;
-            if answer.outcome == Outcome::Fail && before.is_some() && before == self.sent() {
-                answer.fields = Some(serde_json::json!({ UNSENT: true }).to_string());
+            if let Some(value) = value {
+                refusals::mark(&value, &mut answer);
             }
             answer
         })

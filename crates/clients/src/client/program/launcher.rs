@@ -2,6 +2,9 @@
 
 use std::fmt::Debug;
 use std::io::{PipeReader, PipeWriter};
+use std::sync::Arc;
+
+use network::Sought;
 
 /// Controls processes by their numbers, from 0. The methods may block.
 pub trait Launcher: Debug + Send + Sync {
@@ -17,6 +20,9 @@ pub trait Launcher: Debug + Send + Sync {
 
     /// How many bytes all processes have sent to the node with index `place`; `None`: that is not seen. Does not block.
     fn sent_to(&self, place: usize) -> Option<u64>;
+
+    /// Looks for `sought` in what processes send to the nodes, where that is seen. Does not block.
+    fn look_for(&self, sought: &Arc<Sought>);
 
     /// Kills all processes; none can be started afterwards.
     fn shut_down(&self) -> Result<(), String>;

@@ -20,6 +20,7 @@ mod life;
 mod mixed;
 mod performer;
 mod processes;
+mod refusals;
 mod stream;
 mod words;
 

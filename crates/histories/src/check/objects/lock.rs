@@ -37,6 +37,7 @@ use crate::check::models::show;
 use crate::check::plain::{CheckOptions, PlainCheck, PlainResult};
 use crate::history::calls::{Call, Calls, ValueId};
 use crate::history::hash::FastMap;
+use crate::history::reader::STALE_TOKEN;
 use crate::history::{Outcome, Value};
 
 pub static LOCK: PlainCheck = PlainCheck {
@@ -265,9 +266,9 @@ impl Failures {
             )
         } else if stale == 0 {
             Some(format!(
-                "writes under an old token failed ({unclear}), but none is known to have failed for its token: an outage fails writes \
-                 too, and so does a client program that does not send them. Send each write, and leave pauses between faults. In \
-                 another tool's history, record a refusal without an error, or with the error `stale-token`"
+                "writes under an old token failed ({unclear}), but none is known to have failed for its token: a client program \
+                 or an outage may have failed them. Send each write, and give exactly the error `{STALE_TOKEN}` when the resource \
+                 refuses one for its token. If there are faults, leave pauses between them"
             ))
         } else {
             (rate.powf(stale_apart as f64) > BY_CHANCE).then(|| {

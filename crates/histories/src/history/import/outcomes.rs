@@ -5,6 +5,7 @@ use serde_json::Value as Json;
 use super::event::Event;
 use super::reading::OtherReading;
 use crate::history::calls::{Call, Calls, ValueId, output_of_failed_cas};
+use crate::history::reader::STALE_TOKEN;
 use crate::history::{Outcome, Value};
 
 const UNCLEAR_CAS: &str = "a compare-and-set completes ok with a value that does not show whether it wrote, and that \
@@ -30,9 +31,7 @@ pub(super) fn failure_of_cas(event: &Event, is_ours: bool) -> Value {
 pub(super) fn failure_of_write(event: &Event, calls: &Calls) -> Value {
     let has_lock = || calls.functions.iter().any(|name| matches!(&**name, "acquire" | "lock"));
     match event.error {
-        Some(error) if !error.is_null() && error != "stale-token" && has_lock() => {
-            Value::Text("error".into())
-        }
+        Some(error) if !error.is_null() && error != STALE_TOKEN && has_lock() => Value::Text("error".into()),
         _ => Value::Nil,
     }
 }

@@ -23,7 +23,7 @@ use std::path::Path;
 use self::line::{Names, Process, RunLine};
 use self::operations::Operations;
 #[doc(hidden)]
-pub use self::operations::UNSENT;
+pub use self::operations::{STALE_TOKEN, UNCONFIRMED};
 pub use self::problem::{MAX_LINE, Problem, ReadError};
 use super::assertion::{self, Assertions};
 use super::machine::{self, MachineEvidence};
@@ -78,9 +78,9 @@ pub struct Observed {
     /// What clients have returned for operations that did not succeed, by their index.
     #[doc(hidden)]
     pub failed_outputs: BTreeMap<u64, serde_json::Value>,
-    /// The indices of the writes that are marked [`UNSENT`].
+    /// The indices of the writes that are marked [`UNCONFIRMED`].
     #[doc(hidden)]
-    pub unsent: BTreeSet<u64>,
+    pub unconfirmed: BTreeSet<u64>,
 }
 
 /// As [`read`], with what faults did to machines.
@@ -227,6 +227,9 @@ impl Reader {
         let Reader { mut history, observed, names, operations, .. } = self;
         drop(names);
         operations.versions.finish(&mut history);
-        (history, Observed { mismatches: operations.mismatches, unsent: operations.unsent, ..observed })
+        (
+            history,
+            Observed { mismatches: operations.mismatches, unconfirmed: operations.unconfirmed, ..observed },
+        )
     }
 }

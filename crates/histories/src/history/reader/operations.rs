@@ -13,8 +13,10 @@ use crate::history::spelling::Detector;
 use crate::history::syntax::json::Token;
 use crate::history::syntax::line::Details;
 
-/// The member of a failed write's recorded `fields` which says that the client program has sent nothing to any node.
-pub const UNSENT: &str = "/unsent";
+/// The member of a failed write's recorded `fields` which says that the client program may have failed it by itself.
+pub const UNCONFIRMED: &str = "/unconfirmed";
+/// The error by which a client says that the resource has refused a write for its fencing token.
+pub const STALE_TOKEN: &str = "stale-token";
 
 #[derive(Default)]
 pub(super) struct Operations {
@@ -24,7 +26,7 @@ pub(super) struct Operations {
     pub(super) is_custom: bool,
     pub(super) versions: Detector,
     pub(super) mismatches: BTreeMap<u64, String>,
-    pub(super) unsent: BTreeSet<u64>,
+    pub(super) unconfirmed: BTreeSet<u64>,
 }
 
 impl Operations {
@@ -119,9 +121,10 @@ impl Operations {
         op.error = line.name("error", details.error, names)?;
         let (index, counts) = (op.index, op.is_ok() || &*line.f == "snapshot");
         let mismatch = if op.is_ok() { None } else { mismatch(line, details.fields, op.error.as_deref())? };
-        if op.outcome == Outcome::Fail && details.fields.pick([UNSENT]).is_some_and(|[mark]| !mark.is_null())
+        if op.outcome == Outcome::Fail
+            && details.fields.pick([UNCONFIRMED]).is_some_and(|[mark]| !mark.is_null())
         {
-            self.unsent.insert(index);
+            self.unconfirmed.insert(index);
         }
         if let Some(raw) = line.text("raw", details.raw)? {
             let end = if history.not_understood.len() < MAX_NOT_UNDERSTOOD { raw.len() } else { 0 };

@@ -33,6 +33,14 @@ fn each_kind_of_operation_must_succeed_unless_faults_or_refusals_explain_it() {
 }
 
 #[test]
+fn a_load_that_was_ended_early_does_not_show_that_an_operation_never_succeeds() {
+    let whole = || run(&[write(100, "A").ends("fail")]).event(1, "phase", None, "\"main\"");
+    let mut ended = whole();
+    ended.events.retain(|(_, event)| !event.contains("\"settle\""));
+    assert_eq!([whole(), ended].map(|build| found(&build.judge("served"))), ["never-served", "unknown"]);
+}
+
+#[test]
 fn a_node_has_stopped_only_if_it_leaves_requests_waiting_to_the_end() {
     let ops =
         [write(10, "B"), waits(write(100, "B"), 5100), waits(write(5200, "B"), 10_200), write(10_300, "B")];

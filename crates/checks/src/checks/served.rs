@@ -6,9 +6,9 @@
 //! main phase to a running node succeeds. `local-writes` asks that only of writes while a peer is away, and only of nodes that
 //! give out versions themselves, so a workload that has it also fits stores with a leader.
 //!
-//! **Soundness.** A kind of operation has never been served only if one of them met no fault, and was not refused as such
-//! operations may rightly be. A node has stopped only if it let requests wait until the end, long after the last fault and
-//! while all nodes ran. Time in which the nodes or the harness waited for a CPU does not count.
+//! **Soundness.** A kind of operation has never been served only if the load ran to its end, and one of them met no fault and was
+//! not refused as such operations may rightly be. A node has stopped only if it let requests wait until the end, long after the last
+//! fault and while all nodes ran. Time in which the nodes or the harness waited for a CPU does not count.
 //!
 //! **Complexity.** O(n × faults).
 
@@ -74,6 +74,10 @@ fn served(run: &Run) -> CheckResult {
             && outages.most_during(from_ns, to_ns) == 0
             && !history.faults.iter().any(|fault| fault.overlaps(from_ns, to_ns))
     };
+    // The rest of a load that was ended early, as by `--fail-fast`, might have had a success.
+    let is_cut_short = history.phase_began_ns(Phase::Main).is_some()
+        && history.phase_began_ns(Phase::Settle).is_none()
+        && !run.is_crash_state;
     for (f, ops) in grouped(load.iter().copied(), |op| &op.f) {
         if ops.iter().any(|op| op.is_ok()) {
             continue;
@@ -84,6 +88,9 @@ fn served(run: &Run) -> CheckResult {
             count => format!("none of {count} operations `{f}` succeeded"),
         };
         match ops.iter().find(|op| is_calm(op) && !is_refusal(op) && !was_starved(history, op)) {
+            _ if is_cut_short => {
+                proofs.doubt(format!("{none} before the run was ended; in a whole run one may"))
+            }
             Some(op) => proofs.add(("never-served", Some(f)), &[op], &[], || {
                 format!(
                     "At {}, {none}. {}",

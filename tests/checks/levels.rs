@@ -43,6 +43,21 @@ fn a_session_read_returns_the_sessions_writes_at_any_node() {
 }
 
 #[test]
+fn a_higher_version_does_not_make_an_earlier_write_of_a_leader_newer() {
+    let is_stale = |write_quorum, claim, other_acked_ms| {
+        let build = quorum("disk", write_quorum, 2)
+            .does(2, "A", Said::write("k", 1, "9", claim), [100, other_acked_ms])
+            .does(1, "B", Said::write("k", 2, "5", claim), [200, 210])
+            .does(1, "C", Said::read("session-read", "k", Some(1), "9"), [300, 310]);
+        build.kinds("read-your-writes") == ["read-your-writes"]
+    };
+    assert!(is_stale(2, r#""term":1"#, 110));
+    assert!(!is_stale(2, r#""term":1"#, 205), "the writes overlap");
+    assert!(!is_stale(2, "", 110), "without a leader the versions decide");
+    assert!(!is_stale(1, r#""term":1"#, 110), "the quorums need not intersect");
+}
+
+#[test]
 fn session_reads_without_versions() {
     let build = |value, deleter: Option<[u64; 2]>| {
         let mut build = quorum("disk", 2, 2)

@@ -1,7 +1,7 @@
 //! Session reads, which must show the session's writes at any node.
 
 use crate::checks::quorum::stale::older_in_time;
-use crate::facts::quorums::DeclaredQuorums;
+use crate::facts::quorums::{DeclaredQuorums, acked};
 use crate::facts::stamp::Stamp;
 use crate::facts::{Facts, KeyId, ObservationId, Witness, WriteId};
 use histories::history::hash::FastMap;
@@ -47,6 +47,7 @@ impl SessionReads {
 
     /// Judges a session read. With versions, it must not be below any of the session's writes. By values, the key must
     /// not be missing unless it may have been deleted, and the result must not be an earlier write of the session.
+    /// Where a leader orders the writes, a higher version does not make an earlier write newer.
     pub fn judge(&self, facts: &Facts, id: ObservationId) -> SessionReadResult {
         let observation = facts.observation(id);
         let Some(own) = self.own.get(&(observation.op.process, observation.key)) else {
@@ -70,19 +71,26 @@ impl SessionReads {
                 false => SessionReadResult::Stale(vec![Witness::Write(own.last), read]),
             };
         }
-        if observation.writer == Some(own.last) || observation.stamp.is_some() && last.stamp.is_some() {
+        if observation.writer == Some(own.last) {
             return SessionReadResult::UpToDate;
         }
-        let Some(writer) = observation.writer.filter(|writer| facts.write(*writer).key == last.key) else {
-            return SessionReadResult::Incomparable;
-        };
+        let writer = observation.writer.filter(|writer| facts.write(*writer).key == last.key);
+        let stale =
+            |writer| SessionReadResult::Stale(vec![Witness::Write(writer), Witness::Write(own.last), read]);
+        // If any two write quorums intersect, the store knows the order of writes that do not overlap.
+        let ordered = DeclaredQuorums::of(facts.history).ordering().is_some();
+        let is_older = |writer: &WriteId| ordered && older_in_time(facts, observation, *writer, last);
+        if observation.stamp.is_some() && last.stamp.is_some() {
+            return writer
+                .filter(|writer| acked(last) && is_older(writer))
+                .map_or(SessionReadResult::UpToDate, stale);
+        }
+        let Some(writer) = writer else { return SessionReadResult::Incomparable };
         let shown = facts.write(writer);
         let own_before =
             shown.acked() && shown.op.process == last.op.process && shown.op.index < last.op.index;
-        // If any two write quorums intersect, the store knows the order of writes that do not overlap.
-        let ordered = DeclaredQuorums::of(facts.history).ordering().is_some();
-        if own_before || (ordered && older_in_time(facts, observation, writer, last)) {
-            return SessionReadResult::Stale(vec![Witness::Write(writer), Witness::Write(own.last), read]);
+        if own_before || is_older(&writer) {
+            return stale(writer);
         }
         match ordered && last.acked_ns() < shown.op.invoked_ns {
             true => SessionReadResult::UpToDate,

@@ -8,7 +8,7 @@ use std::sync::Arc;
 
 use harness::check::models::Model;
 use harness::check::plain::{CheckOptions, find};
-use harness::check::{CHECKS, Check, CheckMode, DecodedHistory, Run, Verdict, judge};
+use harness::check::{CHECKS, CheckMode, CheckResult, DecodedHistory, Run, Verdict, judge};
 use harness::history::calls::Calls;
 use harness::history::{History, Op, Outcome, Version, reader};
 use harness::seed::Rng;
@@ -37,6 +37,8 @@ fn versions(history: &mut History, change: fn(&Op, &mut Option<Version>)) {
         op.version = version;
     }
 }
+
+const SOME_OUTCOMES: &str = "the outcome of some writes";
 
 const HIDINGS: &[Hiding] = &[
     Hiding {
@@ -128,7 +130,7 @@ const HIDINGS: &[Hiding] = &[
         hide: |history, rng| history.ops.retain(|op| op.level().is_none() || rng.below(2) == 0),
     },
     Hiding {
-        what: "the outcome of some writes",
+        what: SOME_OUTCOMES,
         whole: false,
         hide: |history, rng| {
             for op in history.ops.iter_mut().filter(|op| &*op.f == "write" && op.is_ok()) {
@@ -145,44 +147,87 @@ fn parse(text: &str) -> History {
     reader::read_from(text.as_bytes(), Path::new("simulated")).unwrap()
 }
 
-fn verdicts(history: &History) -> BTreeMap<&'static str, (Verdict, String)> {
+type Results = BTreeMap<&'static str, CheckResult>;
+
+fn results(history: &History) -> Results {
     let run = Run::new(history);
     let decoded = DecodedHistory::new(&run);
     let understood = decoded.of(&run);
-    let judge = |check: &'static Check| {
-        let result = understood.judge(check);
-        let kinds: Vec<_> = result.violations.iter().map(|violation| violation.kind).collect();
-        (check.name, (result.verdict, format!("{kinds:?} {:?} {:?}", result.reason, result.evidence)))
-    };
     // The checks of linearizability and similar models use only operations: see `ladder.rs`.
-    CHECKS.iter().copied().filter(|check| check.plain.is_none()).map(judge).collect()
+    let checks = CHECKS.iter().copied().filter(|check| check.plain.is_none());
+    checks.map(|check| (check.name, understood.judge(check))).collect()
 }
 
-/// Adds contradictions between the complete and the reduced history, by check and hidden information. Returns the verdicts
+fn kinds(result: &CheckResult) -> impl Iterator<Item = &'static str> {
+    result.violations.iter().map(|violation| violation.kind)
+}
+
+/// Whether a write got a lower timestamp than one of its key that had been acknowledged before.
+fn versions_go_back(history: &History) -> bool {
+    let writes = || history.ops.iter().filter(|op| op.writes() && op.is_ok());
+    let is_above = |one: &Op, other: &Op| {
+        one.version.as_ref().zip(other.version.as_ref()).is_some_and(|(one, other)| one.ts > other.ts)
+    };
+    writes().any(|old| {
+        writes().any(|new| old.key == new.key && old.end_ns() < new.invoked_ns && is_above(old, new))
+    })
+}
+
+/// A check stays valid if it cannot compare a minority of its cases, and counts them. Those may hold a violation or two.
+fn admits_a_gap(whole: &CheckResult, less: &CheckResult) -> bool {
+    let count =
+        |result: &CheckResult| result.evidence.values().filter_map(|count| count.as_u64()).sum::<u64>();
+    let gap = count(whole).saturating_sub(count(less)) + less.excused.saturating_sub(whole.excused);
+    whole.violations_total <= gap.min(2)
+}
+
+/// Adds contradictions between the complete and the reduced history, by check and hidden information. Returns the results
 /// on the complete one.
 pub fn contradictions(
     seed: u64,
     history: &History,
     hidings: &[Hiding],
     found: &mut BTreeMap<String, (u64, String)>,
-) -> BTreeMap<&'static str, (Verdict, String)> {
-    let whole = verdicts(history);
+) -> Results {
+    let whole = results(history);
     let mut rng = Rng::new(seed, "hidden");
-    // If a write has two versions, the rest determines which one is taken as its own.
-    let relabelled = whole["lww"].1.contains("relabelled");
-    for hiding in hidings.iter().filter(|hiding| !(relabelled && hiding.what.starts_with("versions of"))) {
+    let has = |name: &str, kind: &str| kinds(&whole[name]).any(|found| found == kind);
+    for hiding in hidings {
+        // If a write has two versions, the rest determines which one is taken as its own.
+        let hides_one = hiding.what.starts_with("versions of") || hiding.what == SOME_OUTCOMES;
+        if hides_one && has("lww", "relabelled") {
+            continue;
+        }
         let mut less = history.clone();
         (hiding.hide)(&mut less, &mut rng);
-        for (name, (verdict, told)) in verdicts(&less) {
-            let (full, why) = &whole[name];
-            let blamed = *full == Verdict::Valid && verdict == Verdict::Invalid;
-            // Without versions, time orders the writes, and a read of a concurrent one may be outdated or not.
-            let by_time = name == "quorum" && hiding.what == "versions";
-            let forgiven = hiding.whole && !by_time && *full == Verdict::Invalid && verdict == Verdict::Valid;
-            if blamed || forgiven {
-                let about = format!("{name} is {full:?}, without {} it is {verdict:?}", hiding.what);
-                let entry = found.entry(about).or_insert((0, format!("seed {seed}\n  {why}\n  {told}")));
-                entry.0 += 1;
+        for (name, told) in results(&less) {
+            let full = &whole[name];
+            // `durability` leaves a phantom to `lww` if it has seen the node garble values before any crash.
+            let has_moved =
+                name == "durability" && kinds(&told).all(|kind| kind == "phantom-value" && has("lww", kind));
+            let blamed = full.verdict == Verdict::Valid && told.verdict == Verdict::Invalid && !has_moved;
+            // Without versions, time orders the writes, and a read of a concurrent one may be outdated or not. Without a
+            // leader, versions do.
+            let has_other_order = || match hiding.what {
+                "versions" => name == "quorum",
+                "claims" => {
+                    ["quorum", "durability", "read-your-writes"].contains(&name) && versions_go_back(history)
+                }
+                _ => false,
+            };
+            let forgiven = hiding.whole && full.verdict == Verdict::Invalid && told.verdict == Verdict::Valid;
+            if blamed || forgiven && !admits_a_gap(full, &told) && !has_other_order() {
+                let about =
+                    format!("{name} is {:?}, without {} it is {:?}", full.verdict, hiding.what, told.verdict);
+                let [why, told] = [full, &told].map(|result| {
+                    format!(
+                        "{:?} {:?} {:?}",
+                        kinds(result).collect::<Vec<_>>(),
+                        result.reason,
+                        result.evidence
+                    )
+                });
+                found.entry(about).or_insert((0, format!("seed {seed}\n  {why}\n  {told}"))).0 += 1;
             }
         }
     }

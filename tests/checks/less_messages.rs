@@ -233,7 +233,7 @@ fn less_information_contradicts_no_verdict_of_a_chat(size: Size) {
             kill(&mut history, rng.pick(&["B", "C"]).unwrap(), &mut rng);
         }
         (history.contract.views, history.contract.uniform) = (rng.below(2) == 0, rng.below(2) == 0);
-        verdicts.push(contradictions(seed, &history, OF_CHATS, &mut found)["total-order"].0);
+        verdicts.push(contradictions(seed, &history, OF_CHATS, &mut found)["total-order"].verdict);
     }
     assert_judged(&verdicts);
     assert!(found.is_empty(), "{found:#?}");
@@ -264,7 +264,7 @@ fn less_information_contradicts_no_verdict_of_a_log(size: Size) {
                 damage(&mut entries.unwrap_or_default(), &mut rng);
             }
         }
-        verdicts.push(contradictions(seed, &history, OF_LOGS, &mut found)["log"].0);
+        verdicts.push(contradictions(seed, &history, OF_LOGS, &mut found)["log"].verdict);
     }
     assert_judged(&verdicts);
     assert!(found.is_empty(), "{found:#?}");

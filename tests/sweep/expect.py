@@ -10,6 +10,7 @@ PERMANENT_FLAWS = "usurper endless-election ignores-tokens"
 
 class Store(Enum):
     RIGHT = "right"
+    INTERRUPTED = "right, but interrupted"
     UNSTRUCK = "flaw never struck"
     # It deviated, but all traces may be overwritten or explained by operations of unknown outcome.
     DOUBTFUL = "flaw left no sure trace"
@@ -17,12 +18,14 @@ class Store(Enum):
     FLAWED = "flawed"
 
     def forbids(self, verdict: str) -> bool:
-        wrong = {Store.RIGHT: "invalid", Store.UNSTRUCK: "invalid", Store.FLAWED: "valid"}
+        wrong = {Store.RIGHT: "invalid", Store.INTERRUPTED: "invalid", Store.UNSTRUCK: "invalid", Store.FLAWED: "valid"}
         return verdict in ("broken", wrong.get(self))
 
 
 def cut_off(plan: Plan) -> list[str]:
     """The nodes of a right store that never reached the holder. That might otherwise pass as one of the few unknown runs."""
+    if plan.has("interrupted"):
+        return []
     return [node for node in plan.nodes[1:] if not plan.store["flaw"] and not (plan.folder / f"notes/{node}.reached").exists()]
 
 
@@ -30,7 +33,7 @@ def classify(plan: Plan, unknown_outcomes: int) -> Store:
     if any(plan.folder.glob("notes/*.fatal")) or plan.has(PERMANENT_FLAWS):
         return Store.FLAWED
     if not plan.store["flaw"]:
-        return Store.RIGHT
+        return Store.INTERRUPTED if plan.has("interrupted") else Store.RIGHT
     notes = plan.folder / "notes"
     withheld = [int(lines[-1]) for path in notes.glob("*.struck") if (lines := path.read_text().split())]
     # No client may ever come to a node other than the leader.

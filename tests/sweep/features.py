@@ -436,6 +436,20 @@ SPELLINGS = [
 ]
 
 
+def interrupts(plan: Plan) -> None:
+    plan.interrupt_s = plan.rng.uniform(0, plan.duration_s())
+    # No change has succeeded by then, although a later one would.
+    if plan.rng.random() < 0.5:
+        plan.store["busy_s"] = [0, plan.interrupt_s + 0.5]
+
+
+# The ways in which a load ends before its time. A simulation is judged only as a whole.
+ENDINGS = [
+    Feature("fail-fast", 0.2, lambda p: None, unless="simulated"),
+    Feature("interrupted", 0.1, interrupts, unless="simulated"),
+]
+
+
 def draw(seed: int, folder: Path, simulate: bool = False) -> Plan:
     plan = Plan(Random(seed), folder)
     plan.store = {"notes": str(folder / "notes"), "clients": 5, "flaw": "", "flawed": [], "moment": ""}
@@ -475,7 +489,7 @@ def draw(seed: int, folder: Path, simulate: bool = False) -> Plan:
     for feature in SURROUNDINGS + ROLES:
         if apart.random() < feature.chance and feature.fits(plan):
             feature.switch_on(plan)
-    for feature in SPELLINGS:
+    for feature in SPELLINGS + ENDINGS:
         if plan.rng.random() < feature.chance and feature.fits(plan):
             feature.switch_on(plan)
     plan.workload["load.duration"] = ms(plan.duration_s())

@@ -43,6 +43,8 @@ class Plan:
     nodes: list[str] = field(default_factory=list)
     # When the next fault begins. Faults take turns so that each has an effect; those of `[chaos]` overlap them.
     clock_s: float = 0.5
+    # How long after the load's first change the run gets Ctrl-C.
+    interrupt_s: float = float("inf")
 
     def has(self, features: str) -> bool:
         return any(name in self.features for name in features.split())

@@ -23,7 +23,7 @@ from features import draw
 from image import make_store
 from plan import Plan, toml
 
-VERDICTS = {0: "valid", 1: "invalid", 3: "unknown", 4: "unknown"}
+VERDICTS = {0: "valid", 1: "invalid", 3: "unknown", 4: "unknown", 130: "unknown"}
 COLUMNS = ("valid", "unknown", "invalid", "broken")
 RUN_LIMIT_S = 180
 # The most that a simulation gets, even if its clock still creeps on.
@@ -51,8 +51,10 @@ def reached_s(folder: Path) -> float:
     return max((int(ns) / 1e9 for text in texts for ns in re.findall(rb'"time":(\d+),', text)), default=0)
 
 
-def execute(binary: str, folder: Path, flags: list[str]) -> int | None:
+def execute(binary: str, plan: Plan, flags: list[str]) -> int | None:
     """The exit code of the harness, or None if it had to be ended."""
+    folder, interrupt_s = plan.folder, plan.interrupt_s
+    first_change = folder / "notes/began"
     command = [binary, "run", "workload.toml", "--json", "--quiet", "--results", "results", *flags]
     with open(folder / "results.json", "w") as out, open(folder / "stderr", "w") as err:
         child = subprocess.Popen(command, cwd=folder, stdin=subprocess.DEVNULL, stdout=out, stderr=err, start_new_session=True)
@@ -60,6 +62,10 @@ def execute(binary: str, folder: Path, flags: list[str]) -> int | None:
     while not STOPPING.wait(0.1):
         if child.poll() is not None:
             return child.returncode
+        if first_change.exists() and time.time() - first_change.stat().st_mtime >= interrupt_s:
+            child.send_signal(signal.SIGINT)
+            # A second one would end the harness without a verdict.
+            interrupt_s = float("inf")
         if time.monotonic() - began >= limit_s:
             # A simulation is as fast as its share of a CPU allows, so its limit is by its own clock, unless that stands still.
             before, reached = reached, reached_s(folder)
@@ -79,7 +85,8 @@ def perform(binary: str, seed: int, root: Path, keep: bool, simulate: bool) -> R
     plan = draw(seed, root / str(seed), simulate)
     plan.write()
     with running(plan) as flags:
-        code = execute(binary, plan.folder, ["--simulate"] if plan.has("simulated") else flags)
+        ending = ["--fail-fast"] if plan.has("fail-fast") else []
+        code = execute(binary, plan, ["--simulate"] if plan.has("simulated") else flags + ending)
     try:
         results = json.loads((plan.folder / "results.json").read_text())
     except ValueError:

@@ -87,10 +87,11 @@ fn served(run: &Run) -> CheckResult {
             1 => format!("the only `{f}` did not succeed"),
             count => format!("none of {count} operations `{f}` succeeded"),
         };
+        if is_cut_short {
+            proofs.doubt(format!("{none} before the run was ended"));
+            continue;
+        }
         match ops.iter().find(|op| is_calm(op) && !is_refusal(op) && !was_starved(history, op)) {
-            _ if is_cut_short => {
-                proofs.doubt(format!("{none} before the run was ended; in a whole run one may"))
-            }
             Some(op) => proofs.add(("never-served", Some(f)), &[op], &[], || {
                 format!(
                     "At {}, {none}. {}",

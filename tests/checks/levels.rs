@@ -1,9 +1,11 @@
 //! Each read is checked against the guarantee of its level; a delete is a write of nothing.
 
 use harness::check::Verdict;
+use harness::seed::Rng;
 
 use crate::build::Build;
 use crate::build::quorum::{Said, quorum};
+use crate::tiers::soak;
 
 fn session(read: Said, at: &str) -> Build {
     quorum("disk", 2, 2)
@@ -55,6 +57,112 @@ fn a_higher_version_does_not_make_an_earlier_write_of_a_leader_newer() {
     assert!(!is_stale(2, r#""term":1"#, 205), "the writes overlap");
     assert!(!is_stale(2, "", 110), "without a leader the versions decide");
     assert!(!is_stale(1, r#""term":1"#, 110), "the quorums need not intersect");
+}
+
+#[test]
+fn a_delete_is_ordered_like_any_other_write() {
+    const LED: &str = r#""term":1"#;
+    let judge = |write_quorum, deleter, [deleted, written]: [&str; 2], claim, deleted_ms| {
+        let build = |f| {
+            quorum("disk", write_quorum, 4 - write_quorum)
+                .does(deleter, "A", Said::delete("k", deleted), [100, deleted_ms])
+                .does(1, "B", Said::write("k", 2, written, claim), [200, 210])
+                .does(1, "C", Said::read(f, "k", None, ""), [300, 310])
+        };
+        let is_strong_stale = build("strong-read").kinds("quorum") == ["stale-strong-read"];
+        (build("session-read").judge("read-your-writes").verdict, is_strong_stale)
+    };
+    for versions in [["9", "5"], ["", "5"], ["", ""]] {
+        assert_eq!(judge(2, 2, versions, LED, 110), (Verdict::Invalid, true), "{versions:?}");
+        assert_eq!(judge(2, 2, versions, LED, 205), (Verdict::Valid, false), "{versions:?} overlap");
+    }
+    assert_eq!(
+        judge(2, 2, ["9", "5"], "", 110),
+        (Verdict::Valid, false),
+        "without a leader the versions decide"
+    );
+    assert_eq!(judge(2, 2, ["", "5"], "", 110).0, Verdict::Unknown, "the delete may have the higher one");
+    assert_eq!(judge(1, 2, ["", ""], LED, 110).0, Verdict::Unknown, "the quorums need not intersect");
+    assert_eq!(judge(1, 1, ["", ""], LED, 110).0, Verdict::Invalid, "a session knows its own order");
+}
+
+#[test]
+fn a_later_join_does_not_excuse_a_session_read() {
+    let kinds = |joins_ms| {
+        let mut build = quorum("disk", 2, 2)
+            .event(joins_ms, "start", Some("D"), r#"{"pid":1}"#)
+            .fault("join", &[], "D", joins_ms, joins_ms + 10, true)
+            .does(2, "A", Said::write("k", 1, "9", r#""term":1"#), [100, 110])
+            .does(1, "B", Said::write("k", 2, "5", r#""term":1"#), [200, 210])
+            .does(1, "C", Said::read("session-read", "k", Some(1), "9"), [300, 310]);
+        build.contract = build.contract.replace(r#""C"]"#, r#""C","D"]"#);
+        build.kinds("read-your-writes")
+    };
+    assert_eq!(kinds(3_000), ["read-your-writes"]);
+    assert!(kinds(150).is_empty(), "two of four need not intersect");
+}
+
+#[test]
+fn a_write_that_missed_its_quorum_is_not_owed_and_hides_nothing() {
+    for [first, second, third] in [["1", "2", "3"], ["", "", ""]] {
+        let kinds = |value, version| {
+            quorum("disk", 2, 2)
+                .does(2, "A", Said::write("k", 1, first, ""), [50, 60])
+                .does(1, "A", Said::write("k", 2, second, ""), [100, 110])
+                .does(1, "A", Said::write("k", 3, third, r#""achieved":false"#), [200, 210])
+                .does(1, "B", Said::read("session-read", "k", Some(value), version), [300, 310])
+                .kinds("read-your-writes")
+        };
+        assert_eq!(kinds(1, first), ["read-your-writes"]);
+        assert!(kinds(2, second).is_empty() && kinds(3, third).is_empty());
+    }
+}
+
+/// Short histories, as these have the least evidence of how the store counts.
+#[test]
+fn one_register_is_innocent_however_it_counts_its_versions() {
+    for seed in 0..soak(2_000) {
+        let mut rng = Rng::new(seed, "register");
+        let (begins_anew, shown_of_ten) = (rng.below(3) > 0, [10, 10, 6, 0][rng.below(4) as usize]);
+        let mut ops = Vec::new();
+        for client in 0..3 {
+            let (mut process, mut ms) = (client, 30);
+            for _ in 0..2 + rng.below(8) {
+                let f =
+                    *rng.pick(&["write", "write", "write", "delete", "session-read", "strong-read"]).unwrap();
+                let from = ms + 1 + rng.below(30);
+                ms = from + 2 + rng.below(40);
+                let is_lost = !f.ends_with("read") && rng.below(8) == 0;
+                let effect_ms = from + 1 + rng.below(if is_lost { 300 } else { ms - from - 1 });
+                ops.push((effect_ms, process, f, is_lost, [from, ms]));
+                process += 3 * u64::from(is_lost);
+            }
+        }
+        ops.sort_unstable();
+        let (mut build, mut held, mut count) = (quorum("disk", 2, 2), None, 0);
+        for (value, (_, process, f, is_lost, times)) in (1..).zip(ops) {
+            let is_read = f.ends_with("read");
+            if !is_read {
+                (held, count) = ((f == "write").then_some(value), count + 1);
+            }
+            let is_shown = !is_lost && rng.below(10) < shown_of_ten && (held.is_some() || !is_read);
+            let version = if is_shown { count.to_string() } else { String::new() };
+            let claim = if is_read || is_lost { "" } else { r#""term":1"# };
+            let said = Said { claim, ..Said::read(f, "k", held, &version) };
+            build = build.does(process, "A", said.kind(if is_lost { "info" } else { "ok" }), times);
+            if begins_anew && f == "delete" {
+                count = 0;
+            }
+        }
+        for check in ["read-your-writes", "quorum"] {
+            assert!(
+                build.kinds(check).is_empty(),
+                "seed {seed}: {:#?}\n{}",
+                build.judge(check),
+                build.text()
+            );
+        }
+    }
 }
 
 #[test]

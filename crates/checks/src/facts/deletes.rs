@@ -4,6 +4,7 @@
 //! effect at any moment after its invocation. If its version is known, it does not explain missing writes above that
 //! version.
 
+use crate::facts::quorums::acked;
 use crate::facts::stamp::Stamp;
 use crate::facts::{KeyId, Write};
 use histories::history::hash::FastMap;
@@ -15,12 +16,18 @@ pub struct Deletes {
 }
 
 /// Summary of a delete and all earlier deletes of the same key.
-struct DeletesSoFar {
+#[derive(Clone, Copy)]
+pub struct DeletesSoFar {
     asked_ns: u64,
+    pub first_asked_ns: u64,
+    /// The process that made all of them, if one did.
+    pub process: Option<u64>,
+    /// The greatest of their versions that are known.
+    pub known_top: Option<Stamp>,
     /// Their greatest version; `None` if any of them is unknown.
     top: Option<Stamp>,
     /// Time of the last acknowledgement; `u64::MAX` if any is missing.
-    acked_ns: u64,
+    pub acked_ns: u64,
 }
 
 impl Deletes {
@@ -29,17 +36,28 @@ impl Deletes {
         let mut of: FastMap<KeyId, Vec<DeletesSoFar>> = FastMap::default();
         for write in writes.iter().filter(|write| write.may_delete()) {
             let before = of.entry(write.key).or_default();
-            let (mut top, mut acked_ns) = (write.stamp, write.acked_ns());
-            if let Some(last) = before.last() {
-                top = top.zip(last.top).map(|(own, last)| own.max(last));
-                acked_ns = acked_ns.max(last.acked_ns);
-            }
-            before.push(DeletesSoFar { asked_ns: write.op.invoked_ns, top, acked_ns });
+            let own = DeletesSoFar {
+                asked_ns: write.op.invoked_ns,
+                first_asked_ns: write.op.invoked_ns,
+                process: Some(write.op.process),
+                known_top: write.stamp,
+                top: write.stamp,
+                acked_ns: if acked(write) { write.acked_ns() } else { u64::MAX },
+            };
+            before.push(before.last().map_or(own, |last| DeletesSoFar {
+                process: own.process.filter(|_| own.process == last.process),
+                known_top: own.known_top.max(last.known_top),
+                top: own.top.zip(last.top).map(|(own, last)| own.max(last)),
+                acked_ns: own.acked_ns.max(last.acked_ns),
+                first_asked_ns: last.first_asked_ns,
+                ..own
+            }));
         }
         Deletes { of }
     }
 
-    fn until(&self, key: KeyId, until_ns: u64) -> Option<&DeletesSoFar> {
+    /// The deletes that may explain that `key` was missing in an answer returned by `until_ns`.
+    pub fn until(&self, key: KeyId, until_ns: u64) -> Option<&DeletesSoFar> {
         let deletes = self.of.get(&key)?;
         deletes[..deletes.partition_point(|upto| upto.asked_ns <= until_ns)].last()
     }

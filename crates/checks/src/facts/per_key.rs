@@ -15,11 +15,12 @@
 //! orders only writes without a delete between them.
 
 use std::cmp::Ordering;
+use std::collections::BTreeSet;
 
 use crate::facts::groups::Groups;
 use crate::facts::{Facts, KeyId, NodeId, Write, WriteId};
-use histories::history::Number;
 use histories::history::hash::{FastMap, FastSet};
+use histories::history::{Number, Outcome};
 
 /// Number of writes, each with a greater version than its node's previous write to another key, that shows a node-wide
 /// clock.
@@ -79,7 +80,8 @@ fn step(facts: &Facts, before: WriteId, write: &Write) -> Option<Ordering> {
 }
 
 /// Whether the versions of a key begin anew after a delete: most writes that follow one have a number that does not
-/// exceed the number of writes since, and one of them has no greater number than a write before the delete. O(n log n).
+/// exceed the number of writes since, and one of them has no greater number than a write before the delete. If no write shows
+/// that they go on, it is enough that they may have begun anew. O(n log n).
 pub fn begin_anew(writes: &[Write]) -> bool {
     let mut keys: FastMap<KeyId, Vec<&Write>> = FastMap::default();
     for write in writes.iter().filter(|write| write.may_delete()) {
@@ -119,5 +121,36 @@ pub fn begin_anew(writes: &[Write]) -> bool {
             }
         }
     }
-    repeated && anew > onward
+    let may_have_repeated =
+        || keys.values().try_fold(false, |found, of_key| Some(found | may_repeat(of_key)?));
+    (repeated && anew > onward) || (onward == 0 && may_have_repeated() == Some(true))
+}
+
+/// Whether a write may have begun a new count below the number of another: a delete had been invoked, and there were writes
+/// enough for both counts. `None` if a number is no count of this key. `of_key` is in order of invocation.
+fn may_repeat(of_key: &[&Write]) -> Option<bool> {
+    let number = |write: &Write| match write.stamp?.ts {
+        Number::Int(count) => Some(count),
+        _ => Some(i64::MAX),
+    };
+    let mut by_end: Vec<_> = of_key.iter().enumerate().collect();
+    by_end.sort_by_key(|(_, write)| write.acked_ns());
+    let mut asked = of_key.iter().enumerate().peekable();
+    let (mut numbers, mut values, mut deletes, mut found) = (BTreeSet::new(), 0, 0, false);
+    for (place, write) in by_end {
+        while let Some((place, other)) = asked.next_if(|(_, other)| other.op.invoked_ns <= write.acked_ns()) {
+            numbers.extend(number(other).map(|count| (count, place)));
+            values += i64::from(!other.deletes() && other.op.outcome != Outcome::Fail);
+            deletes += i64::from(other.may_delete());
+        }
+        let Some(count) = number(write) else { continue };
+        if count < 0 || count > values + deletes {
+            return None;
+        }
+        // A delete may take the next number of the count that it ends.
+        let fits = |&(top, other): &(i64, usize)| top <= values + i64::from(of_key[other].deletes()) - count;
+        let mut others = numbers.range((count, 0)..).filter(|(_, other)| *other != place).take(2);
+        found |= deletes > 0 && !write.deletes() && others.any(fits);
+    }
+    Some(found)
 }

@@ -15,7 +15,7 @@
 use std::collections::BTreeMap;
 
 use super::anomaly::{LostWrite, QuorumViolation};
-use super::stale::older_in_time;
+use super::stale::{deletes_older_in_time, older_in_time};
 use crate::facts::finals::Finals;
 use crate::facts::quorums::{DeclaredQuorums, acked};
 use crate::facts::{Facts, KeyId, NodeId, WriteId};
@@ -187,9 +187,7 @@ fn older(
     }
     match held {
         None => {
-            let shown_ns = finals.shown_ns(node);
-            let earlier = facts.deletes.all_acked_before(write.key, shown_ns, write.op.invoked_ns);
-            (!write.deletes() && earlier).then_some(None)
+            (!write.deletes() && deletes_older_in_time(facts, finals.shown_ns(node), write)).then_some(None)
         }
         Some(observation) => {
             let writer =

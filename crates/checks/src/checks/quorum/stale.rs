@@ -9,7 +9,7 @@
 //!   so the other one is newer. Two overlapping writes have no known order, and a write of unknown outcome may take
 //!   effect late. The same holds whatever the versions, where a leader acknowledged both writes and any two write quorums
 //!   intersect: a new leader knows the versions of the old one, and has to go on above them;
-//! - a missing key, unless a delete may have followed the write.
+//! - a missing key, unless a delete may have followed the write. A delete is a write, and is ordered in the same way.
 //!
 //! If a crash may lose acknowledged writes, each restart between the write and the read may have lost one of the W
 //! copies, and the two sets must still intersect without them. A restart may also lose votes and terms, and with them
@@ -119,8 +119,8 @@ impl Newest {
         }
         let last = facts.write(latest);
         if read.is_nil() {
-            let earlier = facts.deletes.all_acked_before(read.key, read.answered_ns(), last.op.invoked_ns);
-            return (!last.deletes() && earlier).then_some((latest, None));
+            return (!last.deletes() && deletes_older_in_time(facts, read.answered_ns(), last))
+                .then_some((latest, None));
         }
         let writer = read.writer.filter(|writer| older_in_time(facts, read, *writer, last))?;
         Some((latest, Some(writer)))
@@ -142,8 +142,17 @@ pub fn older_in_time(facts: &Facts, observation: &Observation, writer: WriteId, 
     !versions || relabelled
 }
 
+/// Like [`older_in_time`], for every delete that may explain that the key of `newer` was missing at `shown_ns`.
+pub fn deletes_older_in_time(facts: &Facts, shown_ns: u64, newer: &Write) -> bool {
+    facts.deletes.until(newer.key, shown_ns).is_none_or(|deletes| {
+        let declared = DeclaredQuorums::between(facts.history, deletes.first_asked_ns, newer.op.end_ns());
+        let may_win = deletes.known_top.zip(newer.stamp).is_some_and(|(top, stamp)| !top.is_below(stamp));
+        deletes.acked_ns < newer.op.invoked_ns && (!may_win || declared.ordering().is_some() && led(newer))
+    })
+}
+
 /// Whether the answer says that a leader took the write.
-fn led(write: &Write) -> bool {
+pub fn led(write: &Write) -> bool {
     write.op.claim.as_ref().is_some_and(|claim| claim.leader.is_some() || claim.term.is_some())
 }
 

@@ -81,6 +81,7 @@ fn a_delete_is_ordered_like_any_other_write() {
         (Verdict::Valid, false),
         "without a leader the versions decide"
     );
+    assert_eq!(judge(2, 2, ["9", ""], "", 110), (Verdict::Valid, false), "the write may have the lower one");
     assert_eq!(judge(2, 2, ["", "5"], "", 110).0, Verdict::Unknown, "the delete may have the higher one");
     assert_eq!(judge(1, 2, ["", ""], LED, 110).0, Verdict::Unknown, "the quorums need not intersect");
     assert_eq!(judge(1, 1, ["", ""], LED, 110).0, Verdict::Invalid, "a session knows its own order");
@@ -121,9 +122,10 @@ fn a_write_that_missed_its_quorum_is_not_owed_and_hides_nothing() {
 /// Short histories, as these have the least evidence of how the store counts.
 #[test]
 fn one_register_is_innocent_however_it_counts_its_versions() {
-    for seed in 0..soak(2_000) {
+    for seed in 0..soak(1_000) {
         let mut rng = Rng::new(seed, "register");
         let (begins_anew, shown_of_ten) = (rng.below(3) > 0, [10, 10, 6, 0][rng.below(4) as usize]);
+        let leader = if rng.below(4) > 0 { r#""term":1"# } else { "" };
         let mut ops = Vec::new();
         for client in 0..3 {
             let (mut process, mut ms) = (client, 30);
@@ -147,14 +149,14 @@ fn one_register_is_innocent_however_it_counts_its_versions() {
             }
             let is_shown = !is_lost && rng.below(10) < shown_of_ten && (held.is_some() || !is_read);
             let version = if is_shown { count.to_string() } else { String::new() };
-            let claim = if is_read || is_lost { "" } else { r#""term":1"# };
+            let claim = if is_read || is_lost { "" } else { leader };
             let said = Said { claim, ..Said::read(f, "k", held, &version) };
             build = build.does(process, "A", said.kind(if is_lost { "info" } else { "ok" }), times);
             if begins_anew && f == "delete" {
                 count = 0;
             }
         }
-        for check in ["read-your-writes", "quorum"] {
+        for check in ["read-your-writes", "quorum", "lww", "monotonic-writes"] {
             assert!(
                 build.kinds(check).is_empty(),
                 "seed {seed}: {:#?}\n{}",

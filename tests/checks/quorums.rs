@@ -318,6 +318,27 @@ fn versions_may_begin_anew_after_a_delete() {
 }
 
 #[test]
+fn the_clocks_of_several_nodes_are_not_taken_for_versions_that_begin_anew() {
+    let write = |value, version| Said::write("k", value, version, "");
+    let build = |outcome, delete_ms: [u64; 2], held: (&str, i64, &str)| {
+        quorum("disk", 2, 2)
+            .does(1, "A", write(1, "1"), [100, 110])
+            .does(1, "A", write(2, "2"), [120, 130])
+            .does(1, "A", write(3, "3"), [140, 150])
+            .does(2, "C", Said::delete("k", "1").kind(outcome), delete_ms)
+            .does(3, "B", write(4, "1"), [300, 310])
+            .does(3, "B", Said::strong("k", Some(held.1), held.2), [400, 410])
+            .settles(&[held], &[held], &[held])
+    };
+    for (outcome, delete_ms) in [("ok", [200, 210]), ("ok", [295, 305]), ("info", [200, 210])] {
+        assert!(build(outcome, delete_ms, ("k", 3, "3")).kinds("quorum").is_empty(), "the highest wins");
+        assert!(build(outcome, delete_ms, ("k", 4, "1")).kinds("quorum").is_empty(), "they began anew");
+    }
+    let wrong = build("ok", [50, 60], ("k", 4, "1")).kinds("quorum");
+    assert!(wrong.contains(&"stale-strong-read"), "no delete lies between the two: {wrong:?}");
+}
+
+#[test]
 fn lost_copies_excuse_a_strong_read_only_without_a_disk() {
     let build = |durability| {
         quorum(durability, 2, 2)

@@ -3,8 +3,9 @@
 use std::sync::OnceLock;
 
 use super::deletes::Deletes;
-use super::per_key::{begin_anew, counts_per_key};
+use super::per_key::counts_per_key;
 use super::reach::merge;
+use super::recount::begin_anew;
 use super::silence::answered_alone;
 use super::stamp::Origins;
 use super::{Facts, KeyId, Names, NodeId, Observation, ObservationId, SessionStep, Write, WriteId, Writers};
@@ -51,7 +52,7 @@ impl<'h> Facts<'h> {
         facts.add_observations();
         facts.learn_from_observations();
         facts.last_asked_ns = facts.last_asked_ns();
-        if begin_anew(&facts.writes) {
+        if begin_anew(&facts) {
             facts.forget_versions_of_deleted_keys();
         }
         facts.deletes = Deletes::new(&facts.writes);

@@ -22,7 +22,7 @@
 //! - A missing key is below every version, whatever version the answer carries, unless a delete may have removed it
 //!   ([`deletes`](crate::facts::deletes)). A delete has no value, so only its version identifies it.
 //! - If a deleted key's versions begin anew, they order no writes of that key, and are ignored
-//!   ([`per_key`](crate::facts::per_key)).
+//!   ([`recount`](crate::facts::recount)).
 //! - Reads at other levels than [`Level::Plain`](histories::history::Level::Plain) show what some replicas know, not what the answering node holds. Neither
 //!   does any answer in a store whose nodes ask each other, unless the links show that the node asked nobody for it.
 //!
@@ -64,6 +64,7 @@ mod per_key;
 pub mod phantom;
 pub mod quorums;
 pub mod reach;
+pub mod recount;
 pub mod refusals;
 pub(crate) mod roles;
 pub mod routed;

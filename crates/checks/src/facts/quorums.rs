@@ -44,3 +44,8 @@ impl DeclaredQuorums {
 pub(crate) fn acked(write: &Write) -> bool {
     write.acked() && write.op.claim.as_ref().is_none_or(|claim| claim.achieved != Some(false))
 }
+
+/// Whether the answer says that a leader took the write.
+pub(crate) fn led(write: &Write) -> bool {
+    write.op.claim.as_ref().is_some_and(|claim| claim.leader.is_some() || claim.term.is_some())
+}

@@ -17,7 +17,7 @@
 
 use super::anomaly::QuorumViolation;
 use crate::causes::Cause;
-use crate::facts::quorums::{DeclaredQuorums, acked};
+use crate::facts::quorums::{DeclaredQuorums, acked, led};
 use crate::facts::stamp::Stamp;
 use crate::facts::{Facts, KeyId, Observation, ObservationId, Write, WriteId};
 use crate::findings::Findings;
@@ -146,14 +146,10 @@ pub fn older_in_time(facts: &Facts, observation: &Observation, writer: WriteId, 
 pub fn deletes_older_in_time(facts: &Facts, shown_ns: u64, newer: &Write) -> bool {
     facts.deletes.until(newer.key, shown_ns).is_none_or(|deletes| {
         let declared = DeclaredQuorums::between(facts.history, deletes.first_asked_ns, newer.op.end_ns());
-        let may_win = deletes.known_top.zip(newer.stamp).is_some_and(|(top, stamp)| !top.is_below(stamp));
+        let may_win =
+            deletes.known_top.is_some_and(|top| newer.stamp.is_none_or(|stamp| !top.is_below(stamp)));
         deletes.acked_ns < newer.op.invoked_ns && (!may_win || declared.ordering().is_some() && led(newer))
     })
-}
-
-/// Whether the answer says that a leader took the write.
-pub fn led(write: &Write) -> bool {
-    write.op.claim.as_ref().is_some_and(|claim| claim.leader.is_some() || claim.term.is_some())
 }
 
 /// The cause if `newer` was given a lower version than `older` had, which had been acknowledged before.

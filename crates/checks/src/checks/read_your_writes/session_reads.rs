@@ -1,7 +1,7 @@
 //! Session reads, which must show the session's writes at any node.
 
-use crate::checks::quorum::stale::{deletes_older_in_time, led, older_in_time};
-use crate::facts::quorums::{DeclaredQuorums, acked};
+use crate::checks::quorum::stale::{deletes_older_in_time, older_in_time};
+use crate::facts::quorums::{DeclaredQuorums, acked, led};
 use crate::facts::stamp::Stamp;
 use crate::facts::{Facts, KeyId, Observation, ObservationId, Witness, Write, WriteId};
 use histories::history::hash::FastMap;

@@ -4,7 +4,6 @@
 //! effect at any moment after its invocation. If its version is known, it does not explain missing writes above that
 //! version.
 
-use crate::facts::quorums::acked;
 use crate::facts::stamp::Stamp;
 use crate::facts::{KeyId, Write};
 use histories::history::hash::FastMap;
@@ -42,7 +41,7 @@ impl Deletes {
                 process: Some(write.op.process),
                 known_top: write.stamp,
                 top: write.stamp,
-                acked_ns: if acked(write) { write.acked_ns() } else { u64::MAX },
+                acked_ns: if write.acked_by_quorum() { write.acked_ns() } else { u64::MAX },
             };
             before.push(before.last().map_or(own, |last| DeletesSoFar {
                 process: own.process.filter(|_| own.process == last.process),

@@ -36,6 +36,16 @@ impl Write<'_> {
         self.op.is_ok()
     }
 
+    /// Whether it was answered with `ok`, and without the claim that its quorum was missed.
+    pub fn acked_by_quorum(&self) -> bool {
+        self.acked() && self.op.claim.as_ref().is_none_or(|claim| claim.achieved != Some(false))
+    }
+
+    /// Whether the answer says that a leader took it.
+    pub fn led(&self) -> bool {
+        self.op.claim.as_ref().is_some_and(|claim| claim.leader.is_some() || claim.term.is_some())
+    }
+
     pub fn deletes(&self) -> bool {
         &*self.op.f == "delete"
     }

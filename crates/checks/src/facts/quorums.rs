@@ -1,6 +1,6 @@
 //! The declared quorums.
 
-use super::{Facts, Write, membership};
+use super::{Facts, membership};
 use histories::history::History;
 
 #[derive(Clone, Copy)]
@@ -38,14 +38,4 @@ impl DeclaredQuorums {
     pub fn kept_ordering(self, facts: &Facts) -> bool {
         self.ordering().is_some() && facts.nothing_forgotten(u64::MAX)
     }
-}
-
-/// Whether a write was acknowledged: `ok`, and without the claim that its quorum was missed.
-pub(crate) fn acked(write: &Write) -> bool {
-    write.acked() && write.op.claim.as_ref().is_none_or(|claim| claim.achieved != Some(false))
-}
-
-/// Whether the answer says that a leader took the write.
-pub(crate) fn led(write: &Write) -> bool {
-    write.op.claim.as_ref().is_some_and(|claim| claim.leader.is_some() || claim.term.is_some())
 }

@@ -5,7 +5,6 @@
 //! decide. So a version must have been repeated, or have fallen, where none does in a correct store that counts on, and a
 //! delete must explain that.
 
-use crate::facts::quorums::{acked, led};
 use crate::facts::stamp::Stamp;
 use crate::facts::{Facts, KeyId, NodeId, Write, WriteId};
 use histories::history::hash::FastMap;
@@ -52,7 +51,7 @@ impl DeletedKey<'_, '_> {
         let may_lie_between = |delete: &&Write| {
             delete.op.index != write.op.index
                 && delete.op.invoked_ns <= write.acked_ns()
-                && (!acked(delete) || from_ns <= delete.acked_ns())
+                && (!delete.acked_by_quorum() || from_ns <= delete.acked_ns())
         };
         self.may_count_from(from_ns, write) && self.deletes.iter().any(may_lie_between)
     }
@@ -106,7 +105,7 @@ fn sightings(facts: &Facts, is_deleted: impl Fn(KeyId) -> bool) -> Vec<Sighting>
         asked_ns: write.op.invoked_ns,
         answered_ns: write.acked_ns(),
         raises: vec![Place::Node(write.node), Place::Session(write.op.process), Place::Cluster],
-        bound_by: if led(write) { Place::Cluster } else { Place::Node(write.node) },
+        bound_by: if write.led() { Place::Cluster } else { Place::Node(write.node) },
     });
     let reads = facts.observations.iter().filter(|read| is_deleted(read.key)).filter_map(|read| {
         let wider = match read.op.level() {

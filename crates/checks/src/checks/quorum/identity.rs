@@ -13,7 +13,6 @@
 
 use super::anomaly::QuorumViolation;
 use crate::causes::sent::sent_alike;
-use crate::facts::quorums::acked;
 use crate::facts::stamp::Stamp;
 use crate::facts::{Facts, KeyId, Write, WriteId};
 use crate::findings::Findings;
@@ -52,7 +51,7 @@ pub fn judge(facts: &Facts, findings: &mut Findings<QuorumViolation>) {
 fn versioned(facts: &Facts) -> impl Iterator<Item = (WriteId, Stamp)> {
     let writes = (0..)
         .zip(&facts.writes)
-        .filter(|(_, write)| acked(write) && !write.deletes() && write.version_source.is_none());
+        .filter(|(_, write)| write.acked_by_quorum() && !write.deletes() && write.version_source.is_none());
     writes.filter_map(|(id, write)| Some((id, write.stamp?)))
 }
 

@@ -17,7 +17,7 @@ use std::collections::BTreeMap;
 use super::anomaly::{LostWrite, QuorumViolation};
 use super::stale::{deletes_older_in_time, older_in_time};
 use crate::facts::finals::Finals;
-use crate::facts::quorums::{DeclaredQuorums, acked};
+use crate::facts::quorums::DeclaredQuorums;
 use crate::facts::{Facts, KeyId, NodeId, WriteId};
 use crate::findings::Findings;
 use histories::history::{Durability, Op};
@@ -102,7 +102,7 @@ pub fn fate(facts: &Facts, finals: &Finals, declared: DeclaredQuorums, id: Write
     let Some(quorum) = declared.write else { return Fate::Unknown };
     let write = facts.write(id);
     let enough = (declared.nodes + 1).saturating_sub(quorum).max(1) as usize;
-    if finals.nodes.len() < enough || !acked(write) {
+    if finals.nodes.len() < enough || !write.acked_by_quorum() {
         return Fate::Unknown;
     }
     let by_time = declared.kept_ordering(facts);
@@ -148,7 +148,7 @@ fn holds_earlier(facts: &Facts, finals: &Finals, node: NodeId, id: WriteId) -> b
     let write = facts.write(id);
     let held = finals.held(node, write.key).and_then(|held| facts.observation(held).writer);
     held.map(|held| facts.write(held)).is_some_and(|held| {
-        acked(held)
+        held.acked_by_quorum()
             && (held.node, held.key) == (write.node, write.key)
             && held.acked_ns() < write.op.invoked_ns
     })

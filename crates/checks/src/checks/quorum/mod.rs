@@ -32,7 +32,7 @@ pub mod violation;
 
 use crate::counts;
 use crate::excuses::beside_others;
-use crate::facts::quorums::{DeclaredQuorums, acked};
+use crate::facts::quorums::DeclaredQuorums;
 use crate::facts::reach::Reach;
 use crate::findings::Findings;
 use crate::{Check, CheckMode, DetectedMistake, Need};
@@ -60,7 +60,7 @@ pub static QUORUM: Check = Check {
             Err(reason) => (0, None, Some(reason.to_owned())),
         };
         let windows = refused::judge(facts, &reach, declared, &mut findings);
-        let acked_writes = facts.writes.iter().filter(|write| acked(write)).count() as u64;
+        let acked_writes = facts.writes.iter().filter(|write| write.acked_by_quorum()).count() as u64;
         let unknown = if declared.nodes == 0 {
             Some("the history does not say which nodes there are".to_owned())
         } else if declared.write.is_none() && claims.claims == 0 {

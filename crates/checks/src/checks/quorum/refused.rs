@@ -12,7 +12,7 @@
 //!   requests, and `elect-within` starts with such an interval. A single acknowledged write in the window excludes it.
 
 use super::anomaly::QuorumViolation;
-use crate::facts::quorums::{DeclaredQuorums, acked};
+use crate::facts::quorums::DeclaredQuorums;
 use crate::facts::reach::answers::Answers;
 use crate::facts::reach::windows::of_majorities;
 use crate::facts::reach::{MARGIN_NS, NodeSet, Reach, members};
@@ -95,7 +95,7 @@ fn served(facts: &Facts, from_ns: u64, to_ns: u64) -> bool {
     facts
         .writes
         .iter()
-        .any(|write| acked(write) && write.op.invoked_ns <= to_ns && write.acked_ns() >= from_ns)
+        .any(|write| write.acked_by_quorum() && write.op.invoked_ns <= to_ns && write.acked_ns() >= from_ns)
 }
 
 /// The writes invoked in the interval.

@@ -17,7 +17,7 @@
 
 use super::anomaly::QuorumViolation;
 use crate::causes::Cause;
-use crate::facts::quorums::{DeclaredQuorums, acked, led};
+use crate::facts::quorums::DeclaredQuorums;
 use crate::facts::stamp::Stamp;
 use crate::facts::{Facts, KeyId, Observation, ObservationId, Write, WriteId};
 use crate::findings::Findings;
@@ -45,7 +45,7 @@ pub fn judge(facts: &Facts, declared: DeclaredQuorums, findings: &mut Findings<Q
         }
     };
     let mut keys: FastMap<KeyId, (Vec<WriteId>, Vec<ObservationId>)> = FastMap::default();
-    for (id, write) in facts.writes.iter().enumerate().filter(|(_, write)| acked(write)) {
+    for (id, write) in facts.writes.iter().enumerate().filter(|(_, write)| write.acked_by_quorum()) {
         keys.entry(write.key).or_default().0.push(id as WriteId);
     }
     for (id, observation) in (0..).zip(&facts.observations).filter(|(_, read)| read.is_at(Level::Strong)) {
@@ -131,11 +131,11 @@ impl Newest {
 /// contradicts that.
 pub fn older_in_time(facts: &Facts, observation: &Observation, writer: WriteId, newer: &Write) -> bool {
     let older = facts.write(writer);
-    if !(acked(older) && older.key == newer.key && older.acked_ns() < newer.op.invoked_ns) {
+    if !(older.acked_by_quorum() && older.key == newer.key && older.acked_ns() < newer.op.invoked_ns) {
         return false;
     }
     let declared = DeclaredQuorums::between(facts.history, older.op.invoked_ns, newer.op.end_ns());
-    let ordered = declared.ordering().is_some() && led(older) && led(newer);
+    let ordered = declared.ordering().is_some() && older.led() && newer.led();
     let versions = older.stamp.zip(newer.stamp).is_some() && observation.stamp.is_some() && !ordered;
     let relabelled = observation.explicit
         && observation.stamp.zip(older.stamp).is_some_and(|(shown, own)| shown.differs(own));
@@ -148,7 +148,7 @@ pub fn deletes_older_in_time(facts: &Facts, shown_ns: u64, newer: &Write) -> boo
         let declared = DeclaredQuorums::between(facts.history, deletes.first_asked_ns, newer.op.end_ns());
         let may_win =
             deletes.known_top.is_some_and(|top| newer.stamp.is_none_or(|stamp| !top.is_below(stamp)));
-        deletes.acked_ns < newer.op.invoked_ns && (!may_win || declared.ordering().is_some() && led(newer))
+        deletes.acked_ns < newer.op.invoked_ns && (!may_win || declared.ordering().is_some() && newer.led())
     })
 }
 

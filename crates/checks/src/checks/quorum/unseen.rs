@@ -5,7 +5,7 @@
 //! out, no acknowledgement of that time can be disproved, and the refusals after it show nothing.
 
 use crate::facts::Facts;
-use crate::facts::quorums::{DeclaredQuorums, acked};
+use crate::facts::quorums::DeclaredQuorums;
 use histories::history::{Fault, History, Impact};
 
 /// On an idle machine a killed process is found to have ended well within this time, ns.
@@ -41,7 +41,7 @@ fn unjudged_after(history: &History, facts: &Facts, kill: &Fault) -> Option<usiz
     if history.harness_waited_ns(kill.began_ns, found_ns) <= FOUND_WITHIN_NS {
         return None;
     }
-    let acknowledged = facts.writes.iter().filter(|write| acked(write)).map(|write| write.op);
+    let acknowledged = facts.writes.iter().filter(|write| write.acked_by_quorum()).map(|write| write.op);
     let later = acknowledged.filter(|op| op.invoked_ns > kill.began_ns + FOUND_WITHIN_NS);
     Some(later.filter(|op| op.returned_ns < Some(found_ns)).count())
 }

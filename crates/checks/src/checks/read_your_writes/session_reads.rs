@@ -1,7 +1,7 @@
 //! Session reads, which must show the session's writes at any node.
 
 use crate::checks::quorum::stale::{deletes_older_in_time, older_in_time};
-use crate::facts::quorums::{DeclaredQuorums, acked, led};
+use crate::facts::quorums::DeclaredQuorums;
 use crate::facts::stamp::Stamp;
 use crate::facts::{Facts, KeyId, Observation, ObservationId, Witness, Write, WriteId};
 use histories::history::hash::FastMap;
@@ -35,7 +35,7 @@ impl SessionReads {
     /// Records a write that was answered with `ok`. One that has missed its quorum may still be lost, and so is not owed.
     pub fn wrote(&mut self, facts: &Facts, id: WriteId) {
         let write = facts.write(id);
-        if !acked(write) {
+        if !write.acked_by_quorum() {
             return;
         }
         let stamped = write.stamp.map(|stamp| (stamp, id));
@@ -83,7 +83,7 @@ impl SessionReads {
         let shown = facts.write(writer);
         let ordered = knows_order(facts, shown.op.invoked_ns.min(last.op.invoked_ns), observation);
         let own_before =
-            acked(shown) && shown.op.process == last.op.process && shown.op.index < last.op.index;
+            shown.acked_by_quorum() && shown.op.process == last.op.process && shown.op.index < last.op.index;
         if own_before && !has_versions || ordered && older_in_time(facts, observation, writer, last) {
             return SessionReadResult::Stale(vec![Witness::Write(writer), Witness::Write(own.last), read]);
         }
@@ -108,7 +108,7 @@ fn is_wrongly_missing(facts: &Facts, read: &Observation, last: &Write) -> Option
     let ordered = knows_order(facts, deletes.first_asked_ns, read);
     // Without a leader, a delete may win by a version that it does not show.
     match last.stamp {
-        Some(_) => ordered && led(last),
+        Some(_) => ordered && last.led(),
         None => ordered || deletes.process == Some(last.op.process),
     }
     .then_some(true)

@@ -438,9 +438,11 @@ SPELLINGS = [
 
 def interrupts(plan: Plan) -> None:
     plan.interrupt_s = plan.rng.uniform(0, plan.duration_s())
-    # No change has succeeded by then, although a later one would.
     if plan.rng.random() < 0.5:
-        plan.store["busy_s"] = [0, plan.interrupt_s + 0.5]
+        # No change has succeeded by then, although one would well before the end of the load.
+        plan.interrupt_s = plan.rng.uniform(0, 0.5)
+        plan.store["busy_s"] = [0, 1]
+        plan.workload["checks.served"] = "required"
 
 
 # The ways in which a load ends before its time. A simulation is judged only as a whole.

@@ -23,7 +23,7 @@ from features import draw
 from image import make_store
 from plan import Plan, toml
 
-VERDICTS = {0: "valid", 1: "invalid", 3: "unknown", 4: "unknown", 130: "unknown"}
+VERDICTS = {0: "valid", 1: "invalid", 3: "unknown", 4: "unknown"}
 COLUMNS = ("valid", "unknown", "invalid", "broken")
 RUN_LIMIT_S = 180
 # The most that a simulation gets, even if its clock still creeps on.
@@ -94,16 +94,17 @@ def perform(binary: str, seed: int, root: Path, keep: bool, simulate: bool) -> R
     stderr = (plan.folder / "stderr").read_text(errors="replace")
     tracebacks = [log for log in plan.folder.glob("results/*/*/*/*.log") if b"Traceback" in log.read_bytes()]
     store = classify(plan, results.get("load", {}).get("info", 0))
+    verdicts = {**VERDICTS, 130: "unknown"} if plan.has("interrupted") else VERDICTS
     if code is None:
         run = Run(plan, store, "broken", ["The run did not end in time."])
-    elif code not in VERDICTS or VERDICTS[code] != results.get("verdict") or "panicked at" in stderr:
+    elif code not in verdicts or verdicts[code] != results.get("verdict") or "panicked at" in stderr:
         run = Run(plan, store, "broken", [f"The harness ended with {code}: {stderr[-2000:]}"])
     elif tracebacks:
         run = Run(plan, store, "broken", [f"A program of the sweep failed: {tracebacks[0].read_text()[-2000:]}"])
     elif nodes := cut_off(plan):
         run = Run(plan, store, "broken", [f"{' and '.join(nodes)} never reached the holder.", *results["why"]])
     else:
-        run = Run(plan, store, VERDICTS[code], results["why"])
+        run = Run(plan, store, verdicts[code], results["why"])
     if not keep and not run.failed():
         shutil.rmtree(plan.folder, ignore_errors=True)
     return run

@@ -81,26 +81,73 @@ fn a_delete_is_ordered_like_any_other_write() {
         (Verdict::Valid, false),
         "without a leader the versions decide"
     );
-    assert_eq!(judge(2, 2, ["9", ""], "", 110), (Verdict::Valid, false), "the write may have the lower one");
-    assert_eq!(judge(2, 2, ["", "5"], "", 110).0, Verdict::Unknown, "the delete may have the higher one");
     assert_eq!(judge(1, 2, ["", ""], LED, 110).0, Verdict::Unknown, "the quorums need not intersect");
     assert_eq!(judge(1, 1, ["", ""], LED, 110).0, Verdict::Invalid, "a session knows its own order");
 }
 
+/// The second write is never seen again: the read and all replicas show what the first one, or a delete, has left.
 #[test]
-fn a_later_join_does_not_excuse_a_session_read() {
-    let kinds = |joins_ms| {
+fn without_a_leader_a_hidden_version_leaves_the_order_of_two_writes_open() {
+    for (value, process) in [(Some(1), 1), (Some(1), 2), (None, 1), (None, 2)] {
+        let verdicts = |[first, second]: [&str; 2], claim| {
+            let earlier = match value {
+                Some(value) => Said::write("k", value, first, claim),
+                None => Said::delete("k", first),
+            };
+            let read = |f| Said::read(f, "k", value, if value.is_some() { first } else { "" });
+            // Enough that can be compared, so that only the doubt about `k` stands against `valid`.
+            let start = || {
+                quorum("disk", 2, 2)
+                    .does(
+                        1,
+                        "A",
+                        Said::write("j", 7, if second.is_empty() { first } else { second }, claim),
+                        [30, 40],
+                    )
+                    .does(1, "A", Said::read("session-read", "j", Some(7), ""), [50, 60])
+                    .does(process, "A", earlier, [100, 110])
+                    .does(1, "B", Said::write("k", 2, second, claim), [200, 210])
+            };
+            let held: Vec<_> =
+                [("j", 7, "")].into_iter().chain(value.map(|value| ("k", value, first))).collect();
+            let ended = start().restart("A", 1_000, 2_000).settles(&held, &held, &held);
+            [
+                start().does(1, "C", read("session-read"), [300, 310]).judge("read-your-writes").verdict,
+                start().does(1, "C", read("strong-read"), [300, 310]).judge("quorum").verdict,
+                ended.judge("quorum").verdict,
+                ended.judge("durability").verdict,
+            ]
+        };
+        for (versions, verdict) in [
+            (["9", "5"], Verdict::Valid),
+            (["9", ""], Verdict::Unknown),
+            (["", "5"], Verdict::Unknown),
+            (["3", "5"], Verdict::Invalid),
+            (["", ""], Verdict::Invalid),
+        ] {
+            let case = format!("{value:?} by {process}, {versions:?}");
+            assert_eq!(verdicts(versions, ""), [verdict; 4], "{case}");
+            assert_eq!(verdicts(versions, r#""term":1"#), [Verdict::Invalid; 4], "{case}, with a leader");
+        }
+    }
+}
+
+#[test]
+fn a_session_read_is_judged_by_the_members_of_its_time() {
+    let kinds = |change, ms| {
         let mut build = quorum("disk", 2, 2)
-            .event(joins_ms, "start", Some("D"), r#"{"pid":1}"#)
-            .fault("join", &[], "D", joins_ms, joins_ms + 10, true)
+            .event(if change == "join" { ms } else { 0 }, "start", Some("D"), r#"{"pid":1}"#)
+            .fault(change, &[], "D", ms, ms + 10, true)
             .does(2, "A", Said::write("k", 1, "9", r#""term":1"#), [100, 110])
             .does(1, "B", Said::write("k", 2, "5", r#""term":1"#), [200, 210])
             .does(1, "C", Said::read("session-read", "k", Some(1), "9"), [300, 310]);
         build.contract = build.contract.replace(r#""C"]"#, r#""C","D"]"#);
         build.kinds("read-your-writes")
     };
-    assert_eq!(kinds(3_000), ["read-your-writes"]);
-    assert!(kinds(150).is_empty(), "two of four need not intersect");
+    for (change, with_three, with_four) in [("join", 3_000, 150), ("leave", 30, 150)] {
+        assert_eq!(kinds(change, with_three), ["read-your-writes"], "{change}");
+        assert!(kinds(change, with_four).is_empty(), "{change}: two of four need not intersect");
+    }
 }
 
 #[test]

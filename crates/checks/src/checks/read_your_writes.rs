@@ -21,6 +21,7 @@
 //! excuses session reads.
 
 use crate::counts;
+use crate::facts::by_time::undecided;
 use crate::facts::floor::ProvenVersions;
 use crate::facts::unversioned::without_versions;
 use crate::facts::{Facts, KeyId, LifeId, NodeId, ObservationId, SessionStep, Shown, Witness, WriteId};
@@ -62,6 +63,7 @@ pub static READ_YOUR_WRITES: Check = Check {
         let mut last: FastMap<Place, Vec<LastWrite>> = FastMap::default();
         let mut session_reads = SessionReads::default();
         let (mut pairs, mut judged, mut excused) = (0_u64, 0_u64, false);
+        let mut doubtful = None;
         for step in &facts.steps {
             match *step {
                 SessionStep::Write(id) if facts.write(id).acked() => {
@@ -79,8 +81,13 @@ pub static READ_YOUR_WRITES: Check = Check {
                         !matches!(outcome, SessionReadResult::NotApplicable | SessionReadResult::Excused);
                     pairs += u64::from(applies);
                     judged += u64::from(applies && !matches!(outcome, SessionReadResult::Incomparable));
-                    if let SessionReadResult::Stale(witnesses) = outcome {
-                        findings.add(facts, SessionViolation::new("read-your-writes", PROMISE, witnesses));
+                    match outcome {
+                        SessionReadResult::Stale(witnesses) => {
+                            findings
+                                .add(facts, SessionViolation::new("read-your-writes", PROMISE, witnesses));
+                        }
+                        SessionReadResult::Doubtful(write) => doubtful = doubtful.or(Some((write, id))),
+                        _ => {}
                     }
                 }
                 SessionStep::Read(id) if !facts.observation(id).is_at(Level::Plain) => {}
@@ -115,8 +122,8 @@ pub static READ_YOUR_WRITES: Check = Check {
                  reads in its `mix`, some do"
                     .into(),
             ),
-            _ => (2 * judged < pairs)
-                .then(|| without_versions(facts, "reads after an own write", pairs - judged, pairs)),
+            _ if 2 * judged < pairs => Some(without_versions(facts, "reads after an own write", pairs - judged, pairs)),
+            _ => doubtful.map(|(write, read)| undecided(facts, write, read)),
         };
         findings.conclude(facts, counts([("reads_after_own_write", pairs), ("judged", judged)]), unknown)
     },

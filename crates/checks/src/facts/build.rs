@@ -31,6 +31,8 @@ impl<'h> Facts<'h> {
             copies,
             has_left: Vec::new(),
             deletes: Deletes::default(),
+            shows_versions: false,
+            versions_begin_anew: false,
             per_key: None,
             smaller_wins: OnceLock::new(),
             shown: OnceLock::new(),
@@ -52,7 +54,9 @@ impl<'h> Facts<'h> {
         facts.add_observations();
         facts.learn_from_observations();
         facts.last_asked_ns = facts.last_asked_ns();
-        if begin_anew(&facts) {
+        facts.shows_versions = facts.writes.iter().any(|write| write.stamp.is_some());
+        facts.versions_begin_anew = begin_anew(&facts);
+        if facts.versions_begin_anew {
             facts.forget_versions_of_deleted_keys();
         }
         facts.deletes = Deletes::new(&facts.writes);

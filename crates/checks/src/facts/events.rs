@@ -31,6 +31,11 @@ pub struct Write<'h> {
     pub first_shown: Option<ObservationId>,
 }
 
+/// Whether the answer says that too few replicas took the request.
+pub fn missed_quorum(op: &Op) -> bool {
+    op.claim.as_ref().is_some_and(|claim| claim.achieved == Some(false))
+}
+
 impl Write<'_> {
     pub fn acked(&self) -> bool {
         self.op.is_ok()
@@ -38,7 +43,7 @@ impl Write<'_> {
 
     /// Whether it was answered with `ok`, and without the claim that its quorum was missed.
     pub fn acked_by_quorum(&self) -> bool {
-        self.acked() && self.op.claim.as_ref().is_none_or(|claim| claim.achieved != Some(false))
+        self.acked() && !missed_quorum(self.op)
     }
 
     /// Whether the answer says that a leader took it.

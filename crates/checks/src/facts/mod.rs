@@ -42,6 +42,7 @@
 //! [`Copies`] says what wipes, damaged files and leaves change about that.
 
 mod build;
+pub mod by_time;
 pub mod caught_up;
 pub mod choices;
 pub mod deletes;
@@ -81,7 +82,7 @@ use crate::copies::Copies;
 use crate::facts::deletes::Deletes;
 use crate::facts::stamp::{Origins, Stamp};
 use choices::Choices;
-pub use events::{KeyId, LifeId, NodeId, Observation, ObservationId, Witness, Write, WriteId};
+pub use events::{KeyId, LifeId, NodeId, Observation, ObservationId, Witness, Write, WriteId, missed_quorum};
 use histories::history::hash::{FastMap, FastSet};
 use histories::history::{History, Op, Outcome, Tie, Value};
 use silence::answered_alone;
@@ -199,6 +200,10 @@ pub struct Facts<'h> {
     /// Per node: downtime of it or of any node that may store its data.
     down: Vec<Vec<(u64, u64)>>,
     origins_are_nodes: bool,
+    /// Whether the version of any write is known.
+    shows_versions: bool,
+    /// See [`recount`].
+    versions_begin_anew: bool,
 }
 
 impl<'h> Facts<'h> {
@@ -229,6 +234,11 @@ impl<'h> Facts<'h> {
 
     pub fn observation(&self, id: ObservationId) -> &Observation<'h> {
         &self.observations[id as usize]
+    }
+
+    /// Whether the store has versions that may order the writes of `key`, be they shown or not.
+    fn has_versions(&self, key: KeyId) -> bool {
+        self.shows_versions && !(self.versions_begin_anew && self.deletes.may_explain(key, u64::MAX))
     }
 
     /// Whether the observation is certainly below `floor`.

@@ -44,7 +44,7 @@ use crate::excuses::beside_others;
 use crate::facts::reach::answers::Answers;
 use crate::facts::reach::windows::{Window, end_of_load, group, majority, of_majorities};
 use crate::facts::reach::{Reach, members};
-use crate::facts::{Facts, NodeId, membership};
+use crate::facts::{Facts, NodeId, membership, missed_quorum};
 use crate::findings::Findings;
 use crate::findings::text::{at, list};
 use crate::{Capability, Check, CheckMode, Need, Sight, Understands};
@@ -243,7 +243,7 @@ fn judge_deposed<'h>(
         facts.history.contract.write_quorum.is_some_and(|quorum| quorum + least / 2 + 1 > most)
     };
     let mut writes: Vec<LeaderClaim> = led.iter().copied().filter(|led| &*led.op.f != "status").collect();
-    writes.retain(|led| led.op.claim.as_ref().is_none_or(|claim| claim.achieved != Some(false)));
+    writes.retain(|led| !missed_quorum(led.op));
     writes.sort_by_key(|led| (led.op.invoked_ns, led.op.index));
     let mut seen = led.iter().peekable();
     let mut newest: Option<LeaderClaim> = None;

@@ -10,12 +10,13 @@
 //! value.
 //!
 //! Where time proves nothing, a final value that was acknowledged before another write was even invoked is no loss for
-//! certain, but it may be one: the verdict is then `unknown`. So it is where a restarted leader may have counted its versions anew.
+//! certain, but it may be one: the verdict is then `unknown`. So it is where a restarted leader may have counted its versions anew,
+//! and where versions decide but one of them is not known.
 
 use std::collections::BTreeMap;
 
 use super::anomaly::{LostWrite, QuorumViolation};
-use super::stale::{deletes_older_in_time, older_in_time};
+use crate::facts::by_time::{Older, deletes_older_in_time, older_in_time};
 use crate::facts::finals::Finals;
 use crate::facts::quorums::DeclaredQuorums;
 use crate::facts::{Facts, KeyId, NodeId, WriteId};
@@ -57,12 +58,12 @@ impl UnclearWrites {
         let count = self.0.len();
         let end = crate::counted_as(count, "key ends", "keys end");
         let why = match facts.write(*write).stamp {
-            Some(_) => {
+            Some(_) if !facts.nothing_forgotten(u64::MAX) => {
                 "That is a loss, unless a node that was restarted had forgotten its versions, as `durability` allows"
             }
-            None => &format!(
-                "Whether that is a loss cannot be told without versions: {}. With `once` in `[load]` there are keys that nobody writes \
-                 again, and what is lost of them shows",
+            _ => &format!(
+                "Whether that is a loss cannot be told without the versions of both: {}. With `once` in `[load]` there are keys that \
+                 nobody writes again, and what is lost of them shows",
                 facts.setup.versions()
             ),
         };
@@ -106,10 +107,11 @@ pub fn fate(facts: &Facts, finals: &Finals, declared: DeclaredQuorums, id: Write
         return Fate::Unknown;
     }
     let by_time = declared.kept_ordering(facts);
+    let proves = by_time.then_some(Older::Certainly);
     let without: Vec<(NodeId, u64, Option<WriteId>)> = finals
         .nodes
         .iter()
-        .filter_map(|(node, op)| Some((*node, op.index, older(facts, finals, by_time, *node, id)?)))
+        .filter_map(|(node, op)| Some((*node, op.index, older(facts, finals, proves, *node, id)?)))
         .collect();
     let nobody = without.len() == finals.nodes.len();
     // Nodes that end by themselves must not lose the last copy, but only the promise of a disk says that each keeps its own.
@@ -127,11 +129,14 @@ pub fn fate(facts: &Facts, finals: &Finals, declared: DeclaredQuorums, id: Write
     // This many snapshots, and the writes that order their contents, are the proof.
     let proof: Vec<_> = without.into_iter().filter(|(node, ..)| kept(*node)).take(enough).collect();
     if proof.len() < enough {
-        let may_be_older = |(node, _): &(NodeId, &Op)| older(facts, finals, true, *node, id).is_some();
+        let may_be_older =
+            |(node, _): &(NodeId, &Op)| older(facts, finals, Some(Older::Perhaps), *node, id).is_some();
+        let in_doubt = finals.nodes.iter().filter(|it| kept(it.0) && may_be_older(it));
         let behind =
             finals.nodes.iter().filter(|(node, _)| kept(*node) && holds_earlier(facts, finals, *node, id));
         return match is_comparable(facts, finals, by_time, id) {
             _ if declared.ordering().is_some() && !by_time && behind.count() >= enough => Fate::Unclear,
+            _ if by_time && in_doubt.count() >= enough => Fate::Unclear,
             true => Fate::Kept,
             false if finals.nodes.iter().all(may_be_older) => Fate::Unclear,
             false => Fate::Unknown,
@@ -163,11 +168,11 @@ fn is_comparable(facts: &Facts, finals: &Finals, by_time: bool, id: WriteId) -> 
 }
 
 /// `Some` if the final state of `node` is older than a write; with the write that it holds if only time orders the two.
-/// Whether time does so is up to `by_time`.
+/// `by_time` says how surely time has to do so, if it counts at all.
 fn older(
     facts: &Facts,
     finals: &Finals,
-    by_time: bool,
+    by_time: Option<Older>,
     node: NodeId,
     id: WriteId,
 ) -> Option<Option<WriteId>> {
@@ -182,17 +187,10 @@ fn older(
     if held.is_none() && !write.deletes() && !facts.deletes.may_explain(write.key, finals.shown_ns(node)) {
         return Some(None);
     }
-    if !by_time {
-        return None;
-    }
-    match held {
-        None => {
-            (!write.deletes() && deletes_older_in_time(facts, finals.shown_ns(node), write)).then_some(None)
-        }
-        Some(observation) => {
-            let writer =
-                observation.writer.filter(|writer| older_in_time(facts, observation, *writer, write))?;
-            Some(Some(writer))
-        }
-    }
+    let (least, writer) = (by_time?, held.and_then(|observation| observation.writer));
+    let surely = match held {
+        None => deletes_older_in_time(facts, finals.shown_ns(node), write)?,
+        Some(observation) => older_in_time(facts, observation, writer?, write)?,
+    };
+    (surely >= least).then_some(writer)
 }

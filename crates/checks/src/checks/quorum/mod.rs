@@ -85,13 +85,8 @@ pub static QUORUM: Check = Check {
                 "no write was answered while fewer than W nodes could be reached, no strong read followed a write, and {why_not}; a \
                  partition (in `[[fault]]`) or `strong-read` (in `mix` of `[load]`) puts it to the test"
             ))
-        } else if let Some((write, read)) = reads.doubtful {
-            Some(format!(
-                "{}, but {}. That is a violation, unless a node that was restarted before had forgotten whom it elected, as \
-                 `durability` allows",
-                facts.describe_write(write),
-                facts.describe_observation(read)
-            ))
+        } else if reads.doubtful.is_some() {
+            reads.doubtful
         } else if alone.unlimited > 0 {
             Some(format!(
                 "{} strong reads were answered while fewer than R replicas could be reached. A leader may do that until others \

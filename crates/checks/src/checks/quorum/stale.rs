@@ -4,11 +4,8 @@
 //! that write or a newer one. Older are:
 //!
 //! - a lower version, if both are known;
-//! - without versions (or if the store shows a value under another version than it acknowledged), a value whose write
-//!   was acknowledged before the other write was invoked: strong operations take effect between invocation and return,
-//!   so the other one is newer. Two overlapping writes have no known order, and a write of unknown outcome may take
-//!   effect late. The same holds whatever the versions, where a leader acknowledged both writes and any two write quorums
-//!   intersect: a new leader knows the versions of the old one, and has to go on above them;
+//! - a value whose write was acknowledged before the other was invoked, [where time orders writes](crate::facts::by_time):
+//!   strong operations take effect between invocation and return;
 //! - a missing key, unless a delete may have followed the write. A delete is a write, and is ordered in the same way.
 //!
 //! If a crash may lose acknowledged writes, each restart between the write and the read may have lost one of the W
@@ -17,6 +14,7 @@
 
 use super::anomaly::QuorumViolation;
 use crate::causes::Cause;
+use crate::facts::by_time::{Older, deletes_older_in_time, older_in_time, undecided};
 use crate::facts::quorums::DeclaredQuorums;
 use crate::facts::stamp::Stamp;
 use crate::facts::{Facts, KeyId, Observation, ObservationId, Write, WriteId};
@@ -29,8 +27,8 @@ use histories::history::hash::FastMap;
 pub struct Reads {
     /// The number of reads compared.
     pub judged: u64,
-    /// A read that missed a write, unless a node that was restarted before had forgotten whom it elected.
-    pub doubtful: Option<(WriteId, ObservationId)>,
+    /// Why the first read that may have missed a write is no proof.
+    pub doubtful: Option<String>,
 }
 
 /// Judges all strong reads.
@@ -67,14 +65,23 @@ pub fn judge(facts: &Facts, declared: DeclaredQuorums, findings: &mut Findings<Q
                 continue;
             };
             found.judged += 1;
-            let Some((missed, older)) = newest.missed_by(facts, read, latest) else { continue };
+            let Some((missed, older, surely)) = newest.missed_by(facts, read, latest) else { continue };
             if lost_copies(facts, facts.write(missed), read) >= overlap(missed, read).unwrap_or(0) {
                 continue;
             }
             let by_version =
                 facts.write(missed).stamp.is_some_and(|stamp| older.is_none() && facts.is_below(read, stamp));
-            if !by_version && !facts.nothing_forgotten(read.answered_ns()) {
-                found.doubtful.get_or_insert((missed, id));
+            if surely == Older::Perhaps {
+                found.doubtful.get_or_insert_with(|| undecided(facts, missed, id));
+            } else if !by_version && !facts.nothing_forgotten(read.answered_ns()) {
+                found.doubtful.get_or_insert_with(|| {
+                    format!(
+                        "{}, but {}. That is a violation, unless a node that was restarted before had forgotten whom it elected, as \
+                         `durability` allows",
+                        facts.describe_write(missed),
+                        facts.describe_observation(id)
+                    )
+                });
             } else {
                 let deleted = facts.write(missed).deletes();
                 findings.add(facts, QuorumViolation::Stale { missed, older, read: id, deleted });
@@ -111,45 +118,18 @@ impl Newest {
         facts: &Facts,
         read: &Observation,
         latest: WriteId,
-    ) -> Option<(WriteId, Option<WriteId>)> {
+    ) -> Option<(WriteId, Option<WriteId>, Older)> {
         if let Some((top, id)) = self.top
             && facts.is_below(read, top)
         {
-            return Some((id, None));
+            return Some((id, None, Older::Certainly));
         }
         let last = facts.write(latest);
         if read.is_nil() {
-            return (!last.deletes() && deletes_older_in_time(facts, read.answered_ns(), last))
-                .then_some((latest, None));
+            return Some((latest, None, deletes_older_in_time(facts, read.answered_ns(), last)?));
         }
-        let writer = read.writer.filter(|writer| older_in_time(facts, read, *writer, last))?;
-        Some((latest, Some(writer)))
+        Some((latest, read.writer, older_in_time(facts, read, read.writer?, last)?))
     }
-}
-
-/// Whether the write shown by an observation was certainly acknowledged before `newer` was invoked, and no version
-/// contradicts that.
-pub fn older_in_time(facts: &Facts, observation: &Observation, writer: WriteId, newer: &Write) -> bool {
-    let older = facts.write(writer);
-    if !(older.acked_by_quorum() && older.key == newer.key && older.acked_ns() < newer.op.invoked_ns) {
-        return false;
-    }
-    let declared = DeclaredQuorums::between(facts.history, older.op.invoked_ns, newer.op.end_ns());
-    let ordered = declared.ordering().is_some() && older.led() && newer.led();
-    let versions = older.stamp.zip(newer.stamp).is_some() && observation.stamp.is_some() && !ordered;
-    let relabelled = observation.explicit
-        && observation.stamp.zip(older.stamp).is_some_and(|(shown, own)| shown.differs(own));
-    !versions || relabelled
-}
-
-/// Like [`older_in_time`], for every delete that may explain that the key of `newer` was missing at `shown_ns`.
-pub fn deletes_older_in_time(facts: &Facts, shown_ns: u64, newer: &Write) -> bool {
-    facts.deletes.until(newer.key, shown_ns).is_none_or(|deletes| {
-        let declared = DeclaredQuorums::between(facts.history, deletes.first_asked_ns, newer.op.end_ns());
-        let may_win =
-            deletes.known_top.is_some_and(|top| newer.stamp.is_none_or(|stamp| !top.is_below(stamp)));
-        deletes.acked_ns < newer.op.invoked_ns && (!may_win || declared.ordering().is_some() && newer.led())
-    })
 }
 
 /// The cause if `newer` was given a lower version than `older` had, which had been acknowledged before.

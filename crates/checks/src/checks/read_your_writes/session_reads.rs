@@ -1,9 +1,9 @@
 //! Session reads, which must show the session's writes at any node.
 
-use crate::checks::quorum::stale::{deletes_older_in_time, older_in_time};
+use crate::facts::by_time::{Older, deletes_older_in_time, older_in_time};
 use crate::facts::quorums::DeclaredQuorums;
 use crate::facts::stamp::Stamp;
-use crate::facts::{Facts, KeyId, Observation, ObservationId, Witness, Write, WriteId};
+use crate::facts::{Facts, KeyId, ObservationId, Witness, WriteId};
 use histories::history::hash::FastMap;
 
 /// The writes of all sessions so far, at any node.
@@ -25,6 +25,8 @@ pub enum SessionReadResult {
     Excused,
     /// The result cannot be compared with the session's writes.
     Incomparable,
+    /// The result is earlier than this write of the session, but may win by a version that is not known.
+    Doubtful(WriteId),
     /// The result is the session's write, or a newer one.
     UpToDate,
     /// The result is older; with the proof.
@@ -66,50 +68,42 @@ impl SessionReads {
         {
             return SessionReadResult::Stale(vec![Witness::Write(write), read]);
         }
-        if observation.is_nil() {
-            return match is_wrongly_missing(facts, observation, last) {
-                Some(true) => SessionReadResult::Stale(vec![Witness::Write(own.last), read]),
-                Some(false) => SessionReadResult::UpToDate,
-                None => SessionReadResult::Incomparable,
-            };
-        }
         if observation.writer == Some(own.last) {
             return SessionReadResult::UpToDate;
+        }
+        // Whether any two write quorums intersected since then. The store then knows the order of writes that do not overlap.
+        let knows_order = |from_ns| {
+            DeclaredQuorums::between(facts.history, from_ns, observation.answered_ns()).ordering().is_some()
+        };
+        let judge_earlier = |surely, proof| match surely {
+            Older::Perhaps => SessionReadResult::Doubtful(own.last),
+            Older::Certainly => SessionReadResult::Stale(proof),
+        };
+        if observation.is_nil() {
+            let Some(surely) = deletes_older_in_time(facts, observation.answered_ns(), last) else {
+                return SessionReadResult::UpToDate;
+            };
+            let is_ordered = facts.deletes.until(last.key, observation.answered_ns()).is_none_or(|deletes| {
+                deletes.process == Some(last.op.process) || knows_order(deletes.first_asked_ns)
+            });
+            return match is_ordered {
+                true => judge_earlier(surely, vec![Witness::Write(own.last), read]),
+                false => SessionReadResult::Incomparable,
+            };
         }
         let has_versions = observation.stamp.is_some() && last.stamp.is_some();
         let Some(writer) = observation.writer.filter(|writer| facts.write(*writer).key == last.key) else {
             return if has_versions { SessionReadResult::UpToDate } else { SessionReadResult::Incomparable };
         };
-        let shown = facts.write(writer);
-        let ordered = knows_order(facts, shown.op.invoked_ns.min(last.op.invoked_ns), observation);
-        let own_before =
-            shown.acked_by_quorum() && shown.op.process == last.op.process && shown.op.index < last.op.index;
-        if own_before && !has_versions || ordered && older_in_time(facts, observation, writer, last) {
-            return SessionReadResult::Stale(vec![Witness::Write(writer), Witness::Write(own.last), read]);
+        let shown = facts.write(writer).op;
+        if let Some(surely) = older_in_time(facts, observation, writer, last)
+            && (shown.process == last.op.process || knows_order(shown.invoked_ns))
+        {
+            return judge_earlier(surely, vec![Witness::Write(writer), Witness::Write(own.last), read]);
         }
-        match has_versions || ordered && last.acked_ns() < shown.op.invoked_ns {
+        match has_versions || last.acked_ns() < shown.invoked_ns && knows_order(last.op.invoked_ns) {
             true => SessionReadResult::UpToDate,
             false => SessionReadResult::Incomparable,
         }
     }
-}
-
-/// Whether any two write quorums intersected from `from_ns` until the read. The store then knows the order of writes that do not overlap.
-fn knows_order(facts: &Facts, from_ns: u64, read: &Observation) -> bool {
-    DeclaredQuorums::between(facts.history, from_ns, read.answered_ns()).ordering().is_some()
-}
-
-/// Whether the key had to exist after the session's write `last`. `None`: all deletes were earlier, but nothing says that they lose.
-fn is_wrongly_missing(facts: &Facts, read: &Observation, last: &Write) -> Option<bool> {
-    if last.deletes() || !deletes_older_in_time(facts, read.answered_ns(), last) {
-        return Some(false);
-    }
-    let Some(deletes) = facts.deletes.until(read.key, read.answered_ns()) else { return Some(true) };
-    let ordered = knows_order(facts, deletes.first_asked_ns, read);
-    // Without a leader, a delete may win by a version that it does not show.
-    match last.stamp {
-        Some(_) => ordered && last.led(),
-        None => ordered || deletes.process == Some(last.op.process),
-    }
-    .then_some(true)
 }

@@ -408,6 +408,35 @@ ROLES = [
 ]
 
 
+def timestamps(plan: Plan) -> None:
+    plan.store["skew"] = 0
+    for f in ("write", "read"):
+        plan.protocol[f]["ts"] = "/ts"
+
+
+def hides_timestamps(plan: Plan) -> None:
+    plan.store["hides_ts_of"] = [["write"], ["read"], ["write", "read"]][plan.workload["seed"] % 3]
+
+
+def session_reads(plan: Plan) -> None:
+    # A plain read that lags may miss its client's own write.
+    plain = {} if plan.store["lagging"] else {"read": 2}
+    plan.workload.update({"load.mix": {"write": 3, "session-read": 2, **plain}, "checks.read-your-writes": "optional"})
+    plan.protocol["session-read"] = {**plan.protocol["read"], "body": '{"f": "read", "key": {{ key }}, "fresh": true}'}
+
+
+NO_REGISTER = " ".join(it.name for it in LOADS if it.name not in ("linearizability", "convergence", "model"))
+# The versions of values, and the checks that order writes by them. As optional checks, they can only add a violation.
+TIMESTAMPS = [
+    Feature("timestamps", 0.7, timestamps, needs="protocol-file", unless=NO_REGISTER),
+    # An earlier write may win, which only `convergence` allows. A flaw might withhold nothing but writes that lose anyway.
+    Feature("skewed-clocks", 0.7, lambda p: p.store.update(skew=20), needs="timestamps", unless="linearizability model forgets stale"),
+    Feature("hidden-timestamps", 0.6, hides_timestamps, needs="timestamps"),
+    Feature("session-reads", 0.7, session_reads, needs="protocol-file", unless=NO_REGISTER),
+    Feature("durability", 0.5, sets({"checks.durability": "optional"}), needs="linearizability convergence model", unless="external"),
+]
+
+
 def directed_faults(plan: Plan) -> None:
     faults, plan.workload["fault"] = plan.workload["fault"], []
     kinds = sorted({key for fault in faults for key in fault} - {"at", "for"})
@@ -488,7 +517,7 @@ def draw(seed: int, folder: Path, simulate: bool = False) -> Plan:
             feature.switch_on(plan)
     # With a stream of their own, these tables can change while a seed draws the same from all others.
     apart = Random(f"surroundings {seed}")
-    for feature in SURROUNDINGS + ROLES:
+    for feature in SURROUNDINGS + ROLES + TIMESTAMPS:
         if apart.random() < feature.chance and feature.fits(plan):
             feature.switch_on(plan)
     for feature in SPELLINGS + ENDINGS:

@@ -22,6 +22,12 @@ def apply(kind: str, state: Json, op: Json) -> Json:
     key, value = op.get("key", ""), op.get("value", 0)
     output: Any = None
     match op["f"]:
+        case "read" if f"ts of {key}" in state:
+            return {"type": "ok", "value": state[key], "ts": state[f"ts of {key}"]}
+        case "write" if "ts" in op:
+            if op["ts"] > state.get(f"ts of {key}", 0):
+                state.update({key: value, f"ts of {key}": op["ts"]})
+            return {"type": "ok", "ts": op["ts"]}
         case "read" | "list":
             empty: Json = {"register": None, "counter": 0, "bank": {}}
             output = state.get(key, empty.get(kind, []))

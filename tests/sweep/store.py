@@ -3,7 +3,8 @@
 Why it is right without a flaw: one fixed node, the holder, puts all changes into one log, and syncs each before anybody
 sees it. The others pass a change on, once. A front passes reads on too. A replica has a prefix of the log, and catches
 up before each read, or with `lagging` before its first. So the store is linearizable, but for lagging reads, and loses
-nothing while the holder keeps its file. A monitor only asks whether the holder is there. A node that has to find the holder
+nothing while the holder keeps its file. A session read never lags. With a `skew`, the write with the highest timestamp wins, so
+the store only converges. A monitor only asks whether the holder is there. A node that has to find the holder
 first can find no other node, as no other answers, and until then it refuses what it would pass on.
 """
 
@@ -143,9 +144,13 @@ class Node:
             return self.ask_holder({**op, "passed": True})
         if op["f"] == "watch":
             return self.tail(op)
-        if self.role == "replica" and not (self.settings["lagging"] and self.caught_up) and not self.catch_up(0):
+        may_lag = self.settings["lagging"] and self.caught_up and "fresh" not in op
+        if self.role == "replica" and not may_lag and not self.catch_up(0):
             return REFUSAL
         with self.changed:
+            if op["f"] == "write" and "skew" in self.settings:
+                # The last digits keep timestamps distinct.
+                op["ts"] = (len(self.log) + 1 + self.chance.randint(0, self.settings["skew"])) * 10_000 + len(self.log)
             kind = self.settings["kind"]
             answer = apply(kind, replay(kind, self.log[self.flaw.forgotten(self.log) :]), op)
             if op["f"] == "write" and self.settings.get("ignores_tokens"):
@@ -164,7 +169,9 @@ class Node:
                 if stream.peek().startswith(over_grpc.PREFACE):
                     return over_grpc.serve(peer, stream, self.answer)
                 while True:
-                    answer = self.answer(receive(stream))
+                    answer = self.answer(op := receive(stream))
+                    if op.get("f") in self.settings.get("hides_ts_of", []) and "passed" not in op and self.chance.random() < 0.5:
+                        answer = {name: it for name, it in answer.items() if name != "ts"}
                     if self.settings.get("role_in_answers"):
                         answer = {**answer, "role": self.status()["role"]}
                     send(peer, f"HTTP/1.1 {STATUS[answer['type']]}", answer)

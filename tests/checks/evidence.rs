@@ -532,21 +532,23 @@ fn a_role_in_a_refusal_does_not_excuse_what_other_followers_serve() {
     }
 }
 
-/// All clients go to the leader, so the upgraded B is asked only for its status. Tries each of its answers beside each of C's.
+/// All clients go to the leader, so the upgraded B is asked only for its status, or for a session read. Tries each of its answers
+/// beside each of C's.
 #[test]
-fn an_upgraded_follower_must_answer_its_status_as_well_as_other_followers_do() {
+fn an_upgraded_follower_must_answer_as_well_as_other_followers_do() {
     let served = r#""type":"ok","claim":{"role":"follower"}"#;
     let referral = r#""type":"fail","claim":{"role":"follower","leader":"A"}"#;
     let role_alone = r#""type":"fail","claim":{"role":"follower"}"#;
-    for at_b in [served, referral, role_alone] {
-        for at_c in [served, referral, role_alone] {
+    let answers = [served, referral, role_alone];
+    for (f, at_b) in ["status", "session-read"].into_iter().flat_map(|f| answers.map(|at_b| (f, at_b))) {
+        for at_c in answers {
             let build = rolled_back().event(220, "ready", Some("B"), "{}");
-            let build =
-                answered(answered(build, "B", ("status", "k1"), at_b, 300), "C", ("status", "k1"), at_c, 310);
+            let build = answered(answered(build, "B", (f, "k2"), at_b, 300), "C", (f, "k2"), at_c, 310);
             let open =
                 open(&ended(asked(build, "A", "k1", true, 400), json!({"to_leader": ["read", "write"]})));
             let is_worse = at_b == role_alone && at_c != role_alone;
-            assert_eq!(open, Vec::from_iter(is_worse.then_some(Because::Version)), "{at_b} beside {at_c}");
+            assert_eq!(open.contains(&Because::Version), is_worse, "{f}: {at_b} beside {at_c}");
+            assert!(f != "status" || open.len() == usize::from(is_worse), "{open:?}");
         }
     }
 }

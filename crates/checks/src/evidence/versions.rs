@@ -7,7 +7,7 @@ use super::common::{demanded, errors};
 use super::operations::{are_telling, changing, grouped, is_disturbed, unexplained};
 use super::{Because, Entry};
 use crate::Run;
-use crate::facts::followers::{defers_to_leader, follows, names_another};
+use crate::facts::followers::{follows, names_another, refers};
 use crate::facts::membership;
 use crate::findings::text::{counted, duration, list};
 use histories::history::machine::Seen;
@@ -115,9 +115,10 @@ fn served(run: &Run, version: &str, tenures: &[Tenure]) -> Result<Vec<u64>, Stri
 }
 
 /// Whether one of `ops` was served or left to the leader. Some nodes put their role into every error, so refusals with a role alone
-/// count only if no follower was seen to do better with those kinds of operation.
+/// count only if no follower was seen to do better with those kinds of operation. That holds for session reads too: a follower may
+/// refuse them while it lags, but that does not show that it works.
 fn have_answer(run: &Run, ops: &[&Op]) -> bool {
-    let is_answered = |op: &Op| op.is_ok() || defers_to_leader(op);
+    let is_answered = |op: &Op| op.is_ok() || refers(op);
     ops.iter().any(|op| is_answered(op)) || {
         let refused: BTreeSet<&str> = ops.iter().filter(|op| names_another(op)).map(|op| &*op.f).collect();
         let does_better = |op: &Op| names_another(op) && is_answered(op) && refused.contains(&*op.f);

@@ -394,6 +394,25 @@ fn a_wiped_node_that_refuses_all_clients_is_no_replica() {
     assert_eq!(empty_at_b(written().wipe("B", 500)), Verdict::Invalid, "no client has asked it");
 }
 
+/// A working follower refuses what goes to the leader too, so such refusals do not show that the wiped B stays away.
+#[test]
+fn a_wiped_node_that_only_leaves_operations_to_the_leader_may_be_a_replica() {
+    let held = [("k7", 412, "1A")];
+    let verdict = |claim: &str, to_leader: &str, at_b: &[_]| {
+        let head = r#""process":2,"f":"write","key":"k7","value":413,"node":"B""#;
+        let asked = written().wipe("B", 500).raw(700, &format!(r#"{head},"type":"invoke""#));
+        let refused = asked.raw(710, &format!(r#"{head},"type":"fail","claim":{claim}"#));
+        let ending = format!(r#"{{"to_leader":[{to_leader}]}}"#);
+        refused.ends(&held, at_b, &held).event(90_000, "ending", None, &ending).judged("convergence").verdict
+    };
+    let (role, referral) = (r#"{"role":"follower"}"#, r#"{"role":"follower","leader":"A"}"#);
+    for (claim, to_leader) in [(role, r#""write""#), (referral, "")] {
+        assert_eq!(verdict(claim, to_leader, &held), Verdict::Valid, "{claim}");
+        assert_eq!(verdict(claim, to_leader, &[]), Verdict::Unknown, "{claim}");
+    }
+    assert_eq!(verdict(role, "", &[]), Verdict::Valid, "it had to serve that write");
+}
+
 #[test]
 fn a_stale_read_after_a_wipe_is_excused_only_if_no_copy_need_be_left() {
     let stale = |copies: u64, wiped: &[(&str, u64)]| {

@@ -24,7 +24,8 @@ use crate::causes::rules::why_kept;
 use crate::causes::ties::{Ties, holds_tied, keeps_loser, why_tie_differs};
 use crate::checks::lww::lost_everywhere;
 use crate::counts;
-use crate::facts::finals::Finals;
+use crate::facts::finals::{Finals, asked_of};
+use crate::facts::followers::defers_to_leader;
 use crate::facts::phantom::{self, Phantom};
 use crate::facts::stamp::Stamp;
 use crate::facts::{Facts, KeyId, NodeId, ObservationId, Shown, Witness, WriteId};
@@ -32,7 +33,7 @@ use crate::findings::text::{at, ended, list};
 use crate::findings::{Finding, Findings};
 use crate::{Check, DetectedMistake, Measures, Need, Run, Violation};
 use histories::history::model::Agreement;
-use histories::history::{Fault, History, Op, Phase};
+use histories::history::{Fault, History, Op, Phase, Value};
 
 enum ConvergenceViolation {
     Diverged(Diverged),
@@ -150,6 +151,12 @@ pub static CONVERGENCE: Check = Check {
                 "{} was not seen to answer when the settle phase was over; with a longer `within` in `[settle]` it is asked for longer",
                 facts.node_name(first)
             ))
+        } else if let Some(name) = may_have_diverged(run, finals) {
+            Some(format!(
+                "{name} ends with other values than the replicas, which a wiped node may if it refuses all clients. But it refused only \
+                 what a working follower refuses too; with plain reads in `mix` of `[load]` that `route` does not send to the leader, \
+                 it shows whether it serves"
+            ))
         } else if history.settled.is_some_and(|settled| settled.asks_others) {
             Some(format!(
                 "the nodes ask each other when they are read, so it was not seen what each of them holds; {}",
@@ -221,6 +228,23 @@ fn late(run: &Run) -> Option<LateAgreement> {
         acked.all(|id| facts.write(id).stamp.is_some() && !lost_everywhere(facts, finals, id))
     });
     Some(LateAgreement { agreed: settled.how == Agreement::Agreed, has_all, took_ms: settled.took_ms, ops })
+}
+
+/// A wiped node that differs from all replicas, and may be one of them, as it has only left operations to the leader.
+fn may_have_diverged<'h>(run: &Run<'h>, finals: &Finals<'h>) -> Option<&'h str> {
+    let values = |op: &'h Op| {
+        let held = op.snapshot.iter().flat_map(|snapshot| snapshot.iter());
+        held.map(|(key, held)| (key, &held.value)).filter(|(_, value)| **value != Value::Nil)
+    };
+    let differs = |own: &'h Op| !finals.nodes.iter().any(|(_, other)| values(own).eq(values(other)));
+    let may_follow =
+        |node: &&str| asked_of(run.history, node).all(|op| run.is_routed(op) || defers_to_leader(op));
+    finals
+        .refusing
+        .iter()
+        .filter(|(_, own)| differs(own))
+        .filter_map(|(_, own)| own.node.as_deref())
+        .find(may_follow)
 }
 
 /// Whether some node holds `key`, or should.

@@ -15,6 +15,8 @@ pub struct Finals<'h> {
     pub nodes: Vec<(NodeId, &'h Op)>,
     /// Nodes that are no members, never answered, whose process had ended, or that refuse to serve after a wipe.
     pub absent: Vec<NodeId>,
+    /// Those of `absent` that still run and show a state, but have refused clients since a wipe; with their last snapshot.
+    pub refusing: Vec<(NodeId, &'h Op)>,
     /// Nodes with unknown final state: they were not asked, or did not answer at the end of the phase.
     pub silent: Vec<NodeId>,
     /// Silent nodes that answered, but not in a form the protocol file can decode.
@@ -58,11 +60,18 @@ fn was_read(facts: &Facts, node: NodeId) -> bool {
     facts.observations.iter().any(|read| read.node == node && read.op.snapshot.is_none() && !read.is_nil())
 }
 
+/// What clients have asked of the last process of `node` once it was ready.
+pub fn asked_of<'h>(history: &'h History, node: &'h str) -> impl Iterator<Item = &'h Op> {
+    let ready_ns = history.lives.get(node).and_then(|lives| lives.last()?.ready_ns).unwrap_or(u64::MAX);
+    history
+        .ops
+        .iter()
+        .filter(move |op| op.is_load() && op.node.as_deref() == Some(node) && op.invoked_ns >= ready_ns)
+}
+
 /// Whether `node` was wiped and has refused clients ever since, also once it was ready. What it shows of itself is then no replica.
 fn turns_clients_away(history: &History, node: &str) -> bool {
-    let ready_ns = history.lives.get(node).and_then(|lives| lives.last()?.ready_ns).unwrap_or(u64::MAX);
-    let was_asked = |op: &Op| op.is_load() && op.node.as_deref() == Some(node) && op.invoked_ns >= ready_ns;
-    history.refuses_after_wipe(node, u64::MAX) && history.ops.iter().any(was_asked)
+    history.refuses_after_wipe(node, u64::MAX) && asked_of(history, node).next().is_some()
 }
 
 /// Whether a write was invoked or acknowledged in the settle phase.
@@ -118,6 +127,7 @@ impl<'h> Finals<'h> {
             settle_ns,
             nodes: Vec::new(),
             absent: Vec::new(),
+            refusing: Vec::new(),
             silent: Vec::new(),
             not_understood: Vec::new(),
             closed: Vec::new(),
@@ -185,7 +195,10 @@ impl<'h> Finals<'h> {
             let gone = gone.is_some_and(|life| life.ended_ns.is_some_and(|ended_ns| ended_ns < last_ns));
             match answered.get(name) {
                 _ if !history.is_final_member(name) => self.absent.push(node),
-                Some(_) if turns_clients_away(history, name) => self.absent.push(node),
+                Some(op) if turns_clients_away(history, name) => {
+                    self.absent.push(node);
+                    self.refusing.extend((!gone).then_some((node, *op)));
+                }
                 Some(op) if !gone => {
                     let later = refused.get(name).is_some_and(|invoked_ns| *invoked_ns > op.invoked_ns);
                     if later && op.end_ns() < deadline_ns {

@@ -10,7 +10,7 @@ use super::quorums::DeclaredQuorums;
 use super::{Facts, Observation, ObservationId, Write, WriteId};
 
 /// How surely the earlier write is the older one.
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, Copy, PartialEq, Eq)]
 pub enum Older {
     /// The versions decide, and one of them is not known.
     Perhaps,

@@ -21,7 +21,7 @@ use crate::facts::finals::Finals;
 use crate::facts::quorums::DeclaredQuorums;
 use crate::facts::{Facts, KeyId, NodeId, WriteId};
 use crate::findings::Findings;
-use histories::history::{Durability, Op};
+use histories::history::Durability;
 
 pub enum Fate {
     /// Too few replicas returned their state, or it cannot be compared with theirs.
@@ -107,13 +107,17 @@ pub fn fate(facts: &Facts, finals: &Finals, declared: DeclaredQuorums, id: Write
         return Fate::Unknown;
     }
     let by_time = declared.kept_ordering(facts);
-    let proves = by_time.then_some(Older::Certainly);
-    let without: Vec<(NodeId, u64, Option<WriteId>)> = finals
+    let suspects: Vec<(NodeId, u64, Behind)> = finals
         .nodes
         .iter()
-        .filter_map(|(node, op)| Some((*node, op.index, older(facts, finals, proves, *node, id)?)))
+        .filter_map(|(node, op)| Some((*node, op.index, older(facts, finals, *node, id)?)))
         .collect();
-    let nobody = without.len() == finals.nodes.len();
+    let without = suspects.iter().filter_map(|(node, op, behind)| match *behind {
+        Behind::ByState => Some((*node, *op, None)),
+        Behind::ByTime(Older::Certainly, writer) if by_time => Some((*node, *op, writer)),
+        Behind::ByTime(..) => None,
+    });
+    let nobody = without.clone().count() == finals.nodes.len();
     // Nodes that end by themselves must not lose the last copy, but only the promise of a disk says that each keeps its own.
     let has_disks = facts.history.contract.durability == Durability::Disk;
     let keeps_all = facts.disk && (nobody || has_disks);
@@ -127,18 +131,16 @@ pub fn fate(facts: &Facts, finals: &Finals, declared: DeclaredQuorums, id: Write
         return if nobody { Fate::Excused } else { Fate::Unpromised };
     }
     // This many snapshots, and the writes that order their contents, are the proof.
-    let proof: Vec<_> = without.into_iter().filter(|(node, ..)| kept(*node)).take(enough).collect();
+    let proof: Vec<_> = without.filter(|(node, ..)| kept(*node)).take(enough).collect();
     if proof.len() < enough {
-        let may_be_older =
-            |(node, _): &(NodeId, &Op)| older(facts, finals, Some(Older::Perhaps), *node, id).is_some();
-        let in_doubt = finals.nodes.iter().filter(|it| kept(it.0) && may_be_older(it));
+        let in_doubt = suspects.iter().filter(|(node, ..)| kept(*node));
         let behind =
             finals.nodes.iter().filter(|(node, _)| kept(*node) && holds_earlier(facts, finals, *node, id));
         return match is_comparable(facts, finals, by_time, id) {
             _ if declared.ordering().is_some() && !by_time && behind.count() >= enough => Fate::Unclear,
             _ if by_time && in_doubt.count() >= enough => Fate::Unclear,
             true => Fate::Kept,
-            false if finals.nodes.iter().all(may_be_older) => Fate::Unclear,
+            false if suspects.len() == finals.nodes.len() => Fate::Unclear,
             false => Fate::Unknown,
         };
     }
@@ -167,30 +169,31 @@ fn is_comparable(facts: &Facts, finals: &Finals, by_time: bool, id: WriteId) -> 
     write.stamp.is_some() || by_time || finals.nodes.iter().any(|(node, _)| shows(*node))
 }
 
-/// `Some` if the final state of `node` is older than a write; with the write that it holds if only time orders the two.
-/// `by_time` says how surely time has to do so, if it counts at all.
-fn older(
-    facts: &Facts,
-    finals: &Finals,
-    by_time: Option<Older>,
-    node: NodeId,
-    id: WriteId,
-) -> Option<Option<WriteId>> {
+/// What shows that a final state is older than a write.
+enum Behind {
+    /// It has a lower version, or lacks a key that nobody may have deleted.
+    ByState,
+    /// It holds this earlier write, or lacks the key after an earlier delete.
+    ByTime(Older, Option<WriteId>),
+}
+
+/// `Some` if the final state of `node` is older than a write, or may be.
+fn older(facts: &Facts, finals: &Finals, node: NodeId, id: WriteId) -> Option<Behind> {
     let write = facts.write(id);
     if write.stamp.is_some_and(|stamp| finals.below(facts, node, write.key, stamp)) {
-        return Some(None);
+        return Some(Behind::ByState);
     }
     let held = finals
         .held(node, write.key)
         .map(|id| facts.observation(id))
         .filter(|observation| !observation.is_nil());
     if held.is_none() && !write.deletes() && !facts.deletes.may_explain(write.key, finals.shown_ns(node)) {
-        return Some(None);
+        return Some(Behind::ByState);
     }
-    let (least, writer) = (by_time?, held.and_then(|observation| observation.writer));
+    let writer = held.and_then(|observation| observation.writer);
     let surely = match held {
         None => deletes_older_in_time(facts, finals.shown_ns(node), write)?,
         Some(observation) => older_in_time(facts, observation, writer?, write)?,
     };
-    (surely >= least).then_some(writer)
+    Some(Behind::ByTime(surely, writer))
 }

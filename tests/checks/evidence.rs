@@ -385,11 +385,15 @@ fn replicas_that_have_agreed_must_stay_so() {
 
 /// B runs the version v2 from 200 to 600 ms.
 fn rolled_back() -> Build {
+    rolled_back_and_read_at("ABC")
+}
+
+fn rolled_back_and_read_at(serving: &str) -> Build {
     let switch = |build: Build, version: &str, ms: u64| {
         let seen = json!({"of_fault": ms, "node": "B", "what": "version", "version": version, "at_ms": ms});
         build.event(ms, "machine", None, &seen.to_string()).restart("B", ms, ms + 10)
     };
-    read_at(switch(switch(loaded(), "v2", 200), "initial", 600), "k1", "ABC")
+    read_at(switch(switch(loaded(), "v2", 200), "initial", 600), "k1", serving)
 }
 
 const A_LEADS: [(&str, u64); 3] = [("leader", 1), ("follower", 1), ("follower", 1)];
@@ -521,7 +525,9 @@ fn a_role_in_a_refusal_does_not_excuse_what_other_followers_serve() {
         [(&role, true, false), (&role, false, true), (&referral, true, true)]
     {
         let expected = |because| Vec::from_iter((!is_excused).then_some(because));
-        let build = rolled_back().event(220, "ready", Some("B"), "{}").statuses(A_LEADS, [50, 190]);
+        let build = rolled_back_and_read_at(if others_serve { "ABC" } else { "A" })
+            .event(220, "ready", Some("B"), "{}")
+            .statuses(A_LEADS, [50, 190]);
         let build = asked(asked(build, "C", "k1", others_serve, 100), "A", "k1", true, 400);
         let upgraded = refused_with(build, claim, 300);
         assert_eq!(open(&ended(upgraded, json!({}))), expected(Because::Version), "{claim}");
@@ -551,6 +557,26 @@ fn an_upgraded_follower_must_answer_as_well_as_other_followers_do() {
             assert!(f != "status" || open.len() == usize::from(is_worse), "{open:?}");
         }
     }
+}
+
+/// B refuses the session reads that C serves. Only errors tell a role.
+#[test]
+fn neither_a_snapshot_nor_a_stray_failure_hides_what_a_new_version_refuses() {
+    let reason = |f: &str, answer: &str| {
+        let build = rolled_back().event(220, "ready", Some("B"), "{}");
+        let refusal = r#""type":"fail","claim":{"role":"follower"}"#;
+        let build = answered(build, "B", ("session-read", "k2"), refusal, 300);
+        let build = answered(build, "C", ("session-read", "k2"), r#""type":"ok""#, 310);
+        let build = asked(answered(build, "B", (f, "k2"), answer, 320), "A", "k1", true, 400);
+        let why = results(&ended(build, json!({"to_leader": ["write"]})), "linearizability").why;
+        why.into_iter().find(|why| why.contains("the version"))
+    };
+    assert_eq!(reason("status", r#""type":"ok""#), None);
+    for claim in ["", r#","claim":{"role":"follower"}"#] {
+        let reason = reason("snapshot", &format!(r#""type":"ok","value":{{}}{claim}"#));
+        assert!(reason.unwrap().contains("none of 1 operation"), "{claim}");
+    }
+    assert!(reason("session-read", r#""type":"fail""#).unwrap().contains("none of 2 operations"));
 }
 
 #[test]

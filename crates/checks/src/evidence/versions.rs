@@ -116,27 +116,36 @@ fn served(run: &Run, version: &str, tenures: &[Tenure]) -> Result<Vec<u64>, Stri
 
 /// Whether one of `ops` was served or left to the leader. Some nodes put their role into every error, so refusals with a role alone
 /// count only if no follower was seen to do better with those kinds of operation. That holds for session reads too: a follower may
-/// refuse them while it lags, but that does not show that it works.
+/// refuse them while it lags, but that does not show that it works. Nor does a snapshot make up for them, as no client asks for it.
 fn have_answer(run: &Run, ops: &[&Op]) -> bool {
     let is_answered = |op: &Op| op.is_ok() || refers(op);
-    ops.iter().any(|op| is_answered(op)) || {
-        let refused: BTreeSet<&str> = ops.iter().filter(|op| names_another(op)).map(|op| &*op.f).collect();
-        let does_better = |op: &Op| names_another(op) && is_answered(op) && refused.contains(&*op.f);
-        !refused.is_empty() && !run.history.ops.iter().any(does_better)
+    if ops.iter().any(|op| is_answered(op) && op.snapshot.is_none()) {
+        return true;
     }
+    let refused: BTreeSet<&str> =
+        ops.iter().filter(|op| !op.is_ok() && names_another(op)).map(|op| &*op.f).collect();
+    if refused.is_empty() {
+        return ops.iter().any(|op| op.is_ok());
+    }
+    // Some nodes tell their role only in errors.
+    let changes = run.history.ops.iter().filter(|op| op.is_ok() && run.load.is_change(op));
+    let leaders: BTreeSet<_> = changes.map(|op| &op.node).collect();
+    let is_of_follower = |op: &Op| names_another(op) || !leaders.contains(&op.node);
+    !run.history.ops.iter().any(|op| is_answered(op) && refused.contains(&*op.f) && is_of_follower(op))
 }
 
 /// Those of some nodes' `ops` by which their service is judged. If they can leave the whole load to the leader, they must at least
 /// tell their roles or name it, as other followers do.
 fn owed<'h>(run: &Run, mut ops: Vec<&'h Op>) -> Vec<&'h Op> {
     let is_owed = |op: &&Op| op.is_load() && !run.is_left_to_leader(op);
-    if ops.iter().any(is_owed) || have_answer(run, &ops) {
+    if have_answer(run, &ops) {
         ops.retain(is_owed);
     } else {
         // A client follows the referral of a routed operation, which is then recorded at another node.
         let telling = run.history.ops.iter().filter(|op| names_another(op) && !run.is_routed(op));
         let kinds: BTreeSet<&str> = telling.map(|op| &*op.f).collect();
-        ops.retain(|op| op.returned_ns.is_some() && kinds.contains(&*op.f));
+        let is_told = |op: &Op| op.returned_ns.is_some() && op.snapshot.is_none() && kinds.contains(&*op.f);
+        ops.retain(|op| is_owed(op) || is_told(op));
     }
     ops
 }

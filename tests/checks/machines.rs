@@ -394,23 +394,33 @@ fn a_wiped_node_that_refuses_all_clients_is_no_replica() {
     assert_eq!(empty_at_b(written().wipe("B", 500)), Verdict::Invalid, "no client has asked it");
 }
 
-/// A working follower refuses what goes to the leader too, so such refusals do not show that the wiped B stays away.
+/// Only a refusal that no working follower gives shows that the wiped B stays away.
 #[test]
-fn a_wiped_node_that_only_leaves_operations_to_the_leader_may_be_a_replica() {
+fn a_wiped_node_that_refuses_as_a_follower_may_be_a_replica() {
     let held = [("k7", 412, "1A")];
-    let verdict = |claim: &str, to_leader: &str, at_b: &[_]| {
-        let head = r#""process":2,"f":"write","key":"k7","value":413,"node":"B""#;
-        let asked = written().wipe("B", 500).raw(700, &format!(r#"{head},"type":"invoke""#));
-        let refused = asked.raw(710, &format!(r#"{head},"type":"fail","claim":{claim}"#));
-        let ending = format!(r#"{{"to_leader":[{to_leader}]}}"#);
-        refused.ends(&held, at_b, &held).event(90_000, "ending", None, &ending).judged("convergence").verdict
-    };
     let (role, referral) = (r#"{"role":"follower"}"#, r#"{"role":"follower","leader":"A"}"#);
-    for (claim, to_leader) in [(role, r#""write""#), (referral, "")] {
-        assert_eq!(verdict(claim, to_leader, &held), Verdict::Valid, "{claim}");
-        assert_eq!(verdict(claim, to_leader, &[]), Verdict::Unknown, "{claim}");
+    let read = |build: Build, node: &str, ms: u64, answer: &str, claim: &str| {
+        let head = format!(r#""process":{ms},"f":"read","key":"k9","node":"{node}""#);
+        let asked = build.raw(ms, &format!(r#"{head},"type":"invoke""#));
+        asked.raw(ms + 1, &format!(r#"{head},"type":"{answer}","claim":{claim}"#))
+    };
+    for bits in 0..32 {
+        let [refers, is_routed, is_paused, c_serves, agrees] = [1, 2, 4, 8, 16].map(|bit| bits & bit != 0);
+        let mut build =
+            read(written().wipe("B", 500), "B", 700, "fail", if refers { referral } else { role });
+        for ms in [710, 720] {
+            build = read(build, "C", ms, if c_serves { "ok" } else { "fail" }, role);
+        }
+        if is_paused {
+            build.events.extend(events::fault("pause", [690, 705], r#"["B"]"#, "pause B", ""));
+        }
+        let ending = if is_routed { r#"{"to_leader":["read"]}"# } else { "{}" };
+        let build =
+            build.ends(&held, if agrees { &held } else { &[] }, &held).event(90_000, "ending", None, ending);
+        let stays_away = c_serves && !(refers || is_routed || is_paused);
+        let expected = if agrees || stays_away { Verdict::Valid } else { Verdict::Unknown };
+        assert_eq!(build.judged("convergence").verdict, expected, "{bits:05b}");
     }
-    assert_eq!(verdict(role, "", &[]), Verdict::Valid, "it had to serve that write");
 }
 
 #[test]

@@ -136,8 +136,11 @@ impl<'h> Run<'h> {
 
     /// Whether `op` did not succeed at a node that could leave it to the leader.
     pub(crate) fn is_left_to_leader(&self, op: &Op) -> bool {
-        !op.is_ok()
-            && self.roles.get_or_init(|| Roles::of(self.history, self.load)).explain(op, self.is_routed(op))
+        !op.is_ok() && self.roles().explain(op, self.is_routed(op))
+    }
+
+    pub(crate) fn roles(&self) -> &Roles<'h> {
+        self.roles.get_or_init(|| Roles::of(self.history, self.load))
     }
 
     /// Whether clients send operations like `op` to the leader.

@@ -25,7 +25,6 @@ use crate::causes::ties::{Ties, holds_tied, keeps_loser, why_tie_differs};
 use crate::checks::lww::lost_everywhere;
 use crate::counts;
 use crate::facts::finals::{Finals, asked_of};
-use crate::facts::followers::defers_to_leader;
 use crate::facts::phantom::{self, Phantom};
 use crate::facts::stamp::Stamp;
 use crate::facts::{Facts, KeyId, NodeId, ObservationId, Shown, Witness, WriteId};
@@ -153,9 +152,9 @@ pub static CONVERGENCE: Check = Check {
             ))
         } else if let Some(name) = may_have_diverged(run, finals) {
             Some(format!(
-                "{name} ends with other values than the replicas, which a wiped node may if it refuses all clients. But it refused only \
-                 what a working follower refuses too; with plain reads in `mix` of `[load]` that `route` does not send to the leader, \
-                 it shows whether it serves"
+                "{name} ends with other values than the replicas. A wiped node may, if it refuses all clients. But a working follower \
+                 may have refused the same, so {name} may be a replica that has not caught up; a node that stays away shows that by \
+                 refusing to show its state too"
             ))
         } else if history.settled.is_some_and(|settled| settled.asks_others) {
             Some(format!(
@@ -230,15 +229,19 @@ fn late(run: &Run) -> Option<LateAgreement> {
     Some(LateAgreement { agreed: settled.how == Agreement::Agreed, has_all, took_ms: settled.took_ms, ops })
 }
 
-/// A wiped node that differs from all replicas, and may be one of them, as it has only left operations to the leader.
+/// A wiped node that differs from all replicas, and may be one of them, as a working follower may have failed the same operations.
 fn may_have_diverged<'h>(run: &Run<'h>, finals: &Finals<'h>) -> Option<&'h str> {
     let values = |op: &'h Op| {
         let held = op.snapshot.iter().flat_map(|snapshot| snapshot.iter());
         held.map(|(key, held)| (key, &held.value)).filter(|(_, value)| **value != Value::Nil)
     };
     let differs = |own: &'h Op| !finals.nodes.iter().any(|(_, other)| values(own).eq(values(other)));
-    let may_follow =
-        |node: &&str| asked_of(run.history, node).all(|op| run.is_routed(op) || defers_to_leader(op));
+    let is_explained = |op: &Op| {
+        run.is_routed(op)
+            || run.roles().suit_a_follower(op, false)
+            || run.history.faults.iter().any(|fault| fault.overlaps(op.invoked_ns, op.end_ns()))
+    };
+    let may_follow = |node: &&str| asked_of(run.history, node).all(is_explained);
     finals
         .refusing
         .iter()

@@ -44,19 +44,23 @@ impl<'h> Roles<'h> {
         Self { served, ..roles }
     }
 
+    /// Whether `op` is refused by a follower that may stay away, or [as any follower may](Self::suit_a_follower).
+    pub fn explain(&self, op: &Op, is_routed: bool) -> bool {
+        op.node.as_deref().is_some_and(|node| self.followers.get(node) == Some(&true))
+            || self.suit_a_follower(op, is_routed)
+    }
+
     /// Whether the answer to `op` defers to the leader, or nobody in that node's role was seen to serve the like.
     /// `is_routed`: the workload sends such operations to the leader.
-    pub fn explain(&self, op: &Op, is_routed: bool) -> bool {
-        let Some(may_stay_away) = op.node.as_deref().and_then(|node| self.followers.get(node)) else {
+    pub fn suit_a_follower(&self, op: &Op, is_routed: bool) -> bool {
+        if !op.node.as_deref().is_some_and(|node| self.followers.contains_key(node)) {
             return false;
-        };
+        }
         let (earlier, later) = self.around(op);
         // A witness need not serve what a secondary does.
         let role = earlier.iter().rev().chain(later).map(|stint| stint.role).find(|role| *role != LEADER);
         let is_served = self.served.contains(&(role.unwrap_or(FOLLOWER), self.kind(op)));
-        *may_stay_away
-            || defers_to_leader(op)
-            || self.certain(op) != Some(LEADER) && (is_routed || !is_served)
+        defers_to_leader(op) || self.certain(op) != Some(LEADER) && (is_routed || !is_served)
     }
 
     /// The name of `op`, and whether it changes anything: a standby serves the transactions that only read.

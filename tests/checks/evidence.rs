@@ -167,6 +167,24 @@ fn custom_changes_may_be_refused_for_good_only_while_the_leader_serves() {
     }
 }
 
+/// B refuses all changes after a fault, while A takes them. Long before, B refused one, ahead of its first change or after it.
+#[test]
+fn what_a_node_refused_while_it_started_does_not_let_it_refuse_for_good() {
+    let operations = [json!({"name": "book", "key": true, "read_only": false, "input": "none"})];
+    let custom = json!({"operations": operations, "setup": [], "final": []});
+    let contract = json!({"nodes": NODES, "load": "custom", "custom": custom}).to_string();
+    for (refused_ms, expected) in [(20, vec![Some("B".to_owned())]), (40, vec![])] {
+        let mut build = Build { contract: contract.clone(), ..history("disk") };
+        build.events.extend(events::fault("pause", [100, 110], r#"["B"]"#, "pause B", ""));
+        let taken = [("A", 10), ("B", 30), ("A", 500)].map(|(node, ms)| (node, "ok", ms));
+        let refused = [refused_ms, 200, 300, 400].map(|ms| ("B", "fail", ms));
+        for (node, outcome, ms) in taken.into_iter().chain(refused) {
+            build = answered(build, node, ("book", "k1"), &format!(r#""type":"{outcome}""#), ms);
+        }
+        assert_eq!(stalled(&build, &[]), expected, "{refused_ms}");
+    }
+}
+
 #[test]
 fn a_custom_load_without_reads_goes_on_if_a_fault_has_outlasted_its_last_change() {
     let book = json!({"name": "book", "key": true, "read_only": false, "input": "none"});

@@ -10,6 +10,7 @@ use crate::Run;
 use crate::facts::followers::is_routed;
 use crate::facts::roles::may_lead;
 use crate::findings::text::at;
+use histories::history::hash::FastMap;
 use histories::history::{History, Op, Outcome, Phase};
 
 /// The last change that succeeded, and the later ones that had no reason to fail.
@@ -69,14 +70,19 @@ fn tails<'h>(run: &Run<'h>, to_leader: &[String]) -> Vec<Tail<'h>> {
     let changes: Vec<&Op> =
         ops.filter(|op| op.is_load() && load.spec(&op.f).tests_changes(op.input())).collect();
     let (calm, are_all_routed) = (Calm::of(run), are_all_routed(history, to_leader));
+    let mut first_taken = FastMap::default();
+    for op in changes.iter().filter(|op| op.is_ok()) {
+        first_taken.entry(&op.node).or_insert(op.index);
+    }
+    let is_starting = |op: &Op| first_taken.get(&op.node).is_some_and(|first| op.index < *first);
     let tail = |node: Option<&'h str>, changes: &[&'h Op]| {
         let (before, later) =
             changes.split_at(changes.iter().rposition(|op| op.is_ok()).map_or(0, |at| at + 1));
         let is_at_standby =
             are_all_routed && before.last().is_some_and(|last| ends_at_standby(run, to_leader, last));
         // The user's own operations may be refused for good, as when all seats are sold, but not just from a fault on, nor for
-        // want of a leader.
-        let refused = before.iter().filter(|op| op.outcome == Outcome::Fail);
+        // want of a leader. What a node refused before it took its first change only shows that it was slow to start.
+        let refused = before.iter().filter(|op| op.outcome == Outcome::Fail && !is_starting(op));
         let may_refuse = load.custom.is_some()
             && !is_at_standby
             && refused.chain(later.first()).any(|op| !is_disturbed(history, op, GRACE_NS));

@@ -73,6 +73,9 @@ impl Case {
                 &["load.once=1", "load.mix={strong-read=1,write=1}", "load.route={write='leader'}"]
             }
             Some("drops-few" | "sends-not-all") if self.system() == "lww" => &["load.once=1"],
+            // The cause needs several uncommitted messages in the topic of the one that is kept. The old leader takes about eight, one
+            // from each of its clients, and of two topics one may get only that one.
+            Some("off-by-one-truncate") => &["load.keys=1"],
             _ => &[],
         }
     }

@@ -479,9 +479,13 @@ fn split_the_network(browser: &mut Browser) {
     let group = middle(browser, "document.querySelector('[data-group=\"0\"]')");
     drag(browser, chip, group);
     browser.eval("$('partition-begin').click()");
-    until(browser, "state.faults.length === 1 && state.links.length > 0");
-    let cut = browser.eval("[state.faults[0].label, state.links.length - 4 * (workload.nodes.length - 2)]");
-    assert_eq!(cut[1], 0, "two nodes are apart from the others: {cut}");
+    // The lab reads the links one after another, so a sample from the moment of the cut has only some of them.
+    until(browser, "state.faults.length === 1 && state.links.length >= 4 * (workload.nodes.length - 2)");
+    let wrong = browser.eval(
+        "state.links.filter(({ from, to, cut }) => \
+         !cut || [from, to].filter((node) => workload.nodes.indexOf(node) < 2).length !== 1)",
+    );
+    assert_eq!(wrong, json!([]), "only the links between the first two nodes and the others are cut");
     browser.eval("document.querySelector('#faults button').click()");
     until(browser, "state.faults.length === 0");
 }

@@ -5,7 +5,7 @@
 //! JSON lines, as `harness check` has to.
 
 mod json_lines;
-#[path = "../tests/checks/models/python.rs"]
+#[path = "../crates/checks/tests/checks/models/python.rs"]
 mod python;
 
 use std::path::Path;

@@ -1,6 +1,5 @@
 //! Recorded histories of other projects, and the verdicts that those projects reached on them.
 
-use std::path::PathBuf;
 use std::time::Duration;
 
 use harness::check::Verdict;
@@ -11,16 +10,9 @@ use harness::check::plain::{self, CheckOptions};
 use harness::history::import::{self, Options};
 use serde_json::Value as Json;
 
+use crate::build::foreign::shared;
 use crate::convert::{converted, events, told, written};
 use crate::foreign::check;
-
-/// The folder with the histories and their `EXPECTED.tsv`.
-pub fn shared() -> PathBuf {
-    let named = std::env::var_os("HARNESS_HISTORIES");
-    let folder = PathBuf::from(named.expect("HARNESS_HISTORIES must name the folder of the histories"));
-    assert!(folder.join("EXPECTED.tsv").is_file(), "{} has no EXPECTED.tsv", folder.display());
-    folder
-}
 
 #[test]
 #[ignore = "needs the histories that HARNESS_HISTORIES names"]

@@ -5,6 +5,7 @@ use std::path::Path;
 use harness::check::ladder::LEVELS;
 use serde_json::Value as Json;
 
+pub use crate::build::foreign::edn;
 use crate::cli::{Said, said};
 
 pub fn check(args: &[&str]) -> Said {
@@ -19,16 +20,6 @@ pub fn checked(text: &str, args: &[&str]) -> Said {
     let file = file.to_str().unwrap().to_owned();
     let args: Vec<&str> = std::iter::once(file.as_str()).chain(args.iter().copied()).collect();
     check(&args)
-}
-
-/// Sequential operations, each written as `process f input → output`, in Jepsen's EDN.
-pub fn edn(ops: &[(u32, &str, &str, &str)]) -> String {
-    let event = |(process, f, input, output): &(u32, &str, &str, &str)| {
-        format!(
-            "{{:process {process}, :type :invoke, :f :{f}, :value {input}}}\n{{:process {process}, :type :ok, :f :{f}, :value {output}}}\n"
-        )
-    };
-    ops.iter().map(event).collect()
 }
 
 fn stale() -> String {

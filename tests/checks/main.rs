@@ -1,26 +1,21 @@
-//! The reader and the checks: hand-written histories, a model cluster, a brute-force oracle.
+//! `harness check`, `convert`, `report`, `trace` and `explain` as commands. The checks themselves are tested in their crate.
 
-mod assertions;
-mod blame;
-mod broadcast;
+#[path = "../../crates/checks/tests/checks/build/mod.rs"]
+#[expect(dead_code, reason = "commands need few kinds of history")]
 mod build;
-mod causes;
-mod chat;
-mod chat_restarts;
-mod cli;
 #[path = "../common/mod.rs"]
 #[expect(dead_code, reason = "these tests need no other program")]
 mod common;
-mod convert;
-mod copies;
-mod corpus;
-mod counted;
-mod crashes;
-mod direct;
-mod downtime;
-mod early;
+#[path = "../../crates/checks/tests/checks/events.rs"]
 mod events;
-mod evidence;
+#[path = "../../crates/checks/tests/checks/tiers.rs"]
+#[expect(dead_code, reason = "nothing is simulated here")]
+mod tiers;
+
+mod cli;
+mod convert;
+mod corpus;
+mod explain;
 mod foreign;
 mod foreign_forms;
 mod foreign_limits;
@@ -29,45 +24,5 @@ mod foreign_meanings;
 mod foreign_pages;
 mod foreign_shapes;
 mod foreign_spellings;
-mod importing;
-mod innocent;
-mod inputs_and_outputs;
 mod isolation;
-mod kinds;
-mod ladder;
-mod leaders;
-mod less;
-mod less_messages;
-mod level_oracles;
-mod levels;
-mod linear_oracle;
-mod loads;
-mod losses;
-mod machines;
-mod majorities;
-mod models;
-mod monotonic_copies;
-mod objects;
-mod one_version;
-mod oracle;
-mod partial_logs;
-mod past_links;
-mod power;
-mod proofs;
-mod quorums;
-mod quorums_busy;
-mod reading;
-mod refusals;
-mod saboteurs;
-mod served;
-mod sets;
-mod sim;
-mod spelling;
-mod stops;
-mod tiers;
-mod topics;
 mod trace;
-mod unobserved;
-mod unreplicated;
-mod versions_shown;
-mod watches;

@@ -2,7 +2,7 @@
 
 use harness::history::sent::{SentEnd, SentWrite};
 
-use crate::causes::sent::{answered, others, sent, two_writes};
+use crate::build::messages::{answered, others, sent, two_writes};
 use crate::cli::{Said, said};
 
 /// Traces `wanted` in a run in which A took 1 and then 2 under k, and C holds 1 at the end. The spaces that align the

@@ -5,7 +5,7 @@ use std::ops::Range;
 use std::sync::mpsc::{self, RecvTimeoutError};
 use std::time::{Duration, Instant};
 
-use harness::seed::Rng;
+use histories::seed::Rng;
 
 /// A parse that takes longer counts as a hang. Generous, as the machine may be busy.
 const HANG: Duration = Duration::from_secs(60);

@@ -18,9 +18,9 @@
 //! Only failures caused by the machine are rerun. If a submission could force a rerun, by not responding or by exiting, it
 //! could choose which of its runs count.
 //!
-//! Some checks compare only values of the run itself, so their violations are proofs on any machine
-//! ([`timeless`](checks::Check::timeless)): no delay makes a session read an older value. Convergence in time, by
-//! contrast, cannot be expected on an overloaded machine.
+//! Some violations compare only values of the run itself, so they are proofs on any machine
+//! ([`is_timeless`](checks::Check::is_timeless)): no delay makes a session read an older value. They stay when a run is repeated.
+//! Convergence in time, by contrast, cannot be expected on an overloaded machine.
 
 use super::record::{Blame, Breakdown, CheckMark, Mark, UnitRecord, Unscored};
 use super::rubric::RubricItem;
@@ -56,6 +56,37 @@ pub struct Judgement {
     pub log: Vec<String>,
     /// Why it must be run again; `None`: it is final.
     pub again: Option<String>,
+    pub proofs: Proofs,
+}
+
+/// What the attempts at a unit have proved however busy the machine was.
+#[derive(Clone, Debug, Default, PartialEq)]
+pub struct Proofs {
+    checks: Vec<CheckMark>,
+    unscored: Vec<Unscored>,
+}
+
+impl Proofs {
+    /// Adds them to the judgement of the next attempt, where that has not found the same.
+    pub fn add_to(self, next: &mut Judgement) {
+        for proved in self.checks {
+            let is_missed =
+                |own: &&mut CheckMark| own.check == proved.check && !next.proofs.checks.contains(own);
+            if let Some(own) = next.checks.iter_mut().find(is_missed) {
+                *own = CheckMark {
+                    why: format!("in a run that was then repeated: {}", proved.why),
+                    ..proved.clone()
+                };
+                next.proofs.checks.push(proved);
+            }
+        }
+        for proved in self.unscored {
+            if next.unscored.iter().all(|own| own.finding.kind != proved.finding.kind) {
+                next.unscored.push(proved.clone());
+                next.proofs.unscored.push(proved);
+            }
+        }
+    }
 }
 
 /// A failure of the submission itself.
@@ -90,7 +121,15 @@ pub fn judge(item: &RubricItem, attempt: &RunOutcome, number: u32, alone: bool) 
         let checks = item.checks.iter().map(|points| mark(&points.check)).collect();
         let again = overload.or(crowded).filter(|_| !last).map(str::to_owned);
         let blame = blame(attempt.end != RunEnd::TimedOut);
-        Judgement { checks, unscored: Vec::new(), blame, why: vec![what], log: Vec::new(), again }
+        Judgement {
+            checks,
+            unscored: Vec::new(),
+            blame,
+            why: vec![what],
+            log: Vec::new(),
+            again,
+            proofs: Proofs::default(),
+        }
     };
     let Some(results) = attempt.results.as_ref().filter(|_| !matches!(attempt.end, RunEnd::TimedOut)) else {
         return undecided(harness_failed(item, attempt));
@@ -147,7 +186,15 @@ pub fn judge(item: &RubricItem, attempt: &RunOutcome, number: u32, alone: bool) 
     }
     let log = own.map(|own| own.log).unwrap_or_default();
     let blame = blame(!results.failures.is_empty());
-    Judgement { checks, unscored, blame, why, log, again: again.filter(|_| !last) }
+    let proofs = Proofs {
+        checks: checks
+            .iter()
+            .filter(|check| check.mark == Mark::Failed && is_timeless(check))
+            .cloned()
+            .collect(),
+        unscored: unscored.iter().filter(|found| !found.is_doubtful).cloned().collect(),
+    };
+    Judgement { checks, unscored, blame, why, log, again: again.filter(|_| !last), proofs }
 }
 
 /// Whether the `others` of its submission, which all count, show that a unit has not failed only for the runs beside it: each other
@@ -181,7 +228,7 @@ fn row_of<'r>(check: &str, results: &'r Results) -> Option<&'r CheckRow> {
 }
 
 fn proves_on_any_machine(check: &str, results: &Results) -> bool {
-    row_of(check, results).and_then(CheckRow::check).is_some_and(|check| check.timeless)
+    row_of(check, results).is_some_and(|row| row.violations.iter().any(|violation| violation.timeless))
 }
 
 /// Whether the check would be undecided in any other run too, as the answers lack the information it needs.

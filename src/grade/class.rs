@@ -82,6 +82,8 @@ struct ClassProgress {
     /// The submissions that this process has prepared; `None`: refused.
     ready: BTreeMap<String, Option<PreparedSubmission>>,
     again: Vec<UnitId>,
+    /// What the runs of those units have proved all the same.
+    proofs: BTreeMap<UnitId, blame::Proofs>,
     /// The results of those units in `again` that failed beside other runs, on a machine that showed no overload.
     unconfirmed: BTreeMap<UnitId, UnitRecord>,
     /// The first failure of the harness; nothing is started after it.
@@ -129,6 +131,7 @@ pub fn grade(grading: &Grading<'_>) -> Result<Option<ClassScore>, GradeError> {
         known,
         ready: BTreeMap::new(),
         again: Vec::new(),
+        proofs: BTreeMap::new(),
         unconfirmed: BTreeMap::new(),
         failed: None,
         full_disk: None,
@@ -385,8 +388,9 @@ fn run_pending(
     run_unit::remove_copies(&left)
         .map_err(|source| GradeError::Io { what: format!("cannot tidy up {}", left.display()), source })?;
     let is_alone = attempts > 1 || grading.jobs == 1;
-    let Judgement { checks, unscored, blame, why, log, again } =
-        blame::judge(item, &attempt, attempts, is_alone);
+    let mut judgement = blame::judge(item, &attempt, attempts, is_alone);
+    state.lock().proofs.remove(id).unwrap_or_default().add_to(&mut judgement);
+    let Judgement { checks, unscored, blame, why, log, again, proofs } = judgement;
     let failures = attempt.results.as_ref().map_or(&[][..], |results| &results.failures);
     let hit_limit = failures.iter().any(|failure| failure.limit.is_some());
     let record = UnitRecord {
@@ -416,6 +420,7 @@ fn run_pending(
         (grading.tell)(&Event::Again(id, &reason));
         let mut state = state.lock();
         state.again.push(id.clone());
+        state.proofs.insert(id.clone(), proofs);
         if attempt.machine.overload.is_none() {
             state.unconfirmed.insert(id.clone(), record);
         }

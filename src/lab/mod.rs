@@ -66,6 +66,7 @@ pub fn serve(
     let mut setups: Vec<Setup> = std::iter::once(first).chain(others).collect();
     for Setup { workload, .. } in &mut setups {
         workload.faults.clear();
+        workload.drawn_kinds.clear();
         workload.requests.clear();
         workload.remove_director();
         workload.resolved = PlainWorkload::of(workload).to_string();

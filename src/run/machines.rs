@@ -1,6 +1,7 @@
 //! The disks, files and clocks of the nodes, as faults reach them.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::fs::File;
 use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, OnceLock};
@@ -21,7 +22,7 @@ use histories::history::machine::{LostBytes, MachineEvidence, Seen};
 use histories::history::recorder::Recorder;
 use histories::history::sent::word_of;
 use workload::fault::files::Damage;
-use workload::fault::reads::{Unread, WatchedStart};
+use workload::fault::reads::{self, Unread, WatchedStart};
 use workload::fault::tree::{self, Root};
 use workload::fault::wound::Wound;
 
@@ -56,6 +57,8 @@ struct Damages {
     unread: Unread,
     /// Those that were not undone, oldest first, each with the number of its fault and the name of its file.
     done: Vec<(u64, String, Wound)>,
+    /// The files in which the last power loss took written values, in the same way. Each is open and watched.
+    lost: Vec<(u64, String, File)>,
 }
 
 /// The machines of a run, by node.
@@ -223,9 +226,37 @@ impl NodeMachines {
         }
     }
 
-    /// Records whether `node` has read its damaged files. That is due before the harness itself reads them.
+    /// Records what a fault did to a machine. After a power loss, it watches which of the files that lost values the node reads again.
+    pub fn record(&self, evidence: &MachineEvidence, recorder: &Recorder) {
+        recorder.machine(evidence);
+        let (Seen::PowerLoss { files, .. }, Some(machine)) =
+            (&evidence.seen, self.machines.get(&evidence.node))
+        else {
+            return;
+        };
+        let written = self.written(&evidence.node);
+        let watched =
+            files.iter().filter(|file| !file.values.is_empty()).filter_map(|LostBytes { path, .. }| {
+                let (found, _) = written
+                    .iter()
+                    .find(|(found, name)| name == Path::new(path) || *found == machine.dir.join(path))?;
+                Some((evidence.of_fault, path.clone(), tree::open(found, false).ok().filter(reads::watch)?))
+            });
+        machine.damages.lock().lost = watched.collect();
+    }
+
+    /// Records whether `node` has read its damaged and its unsynced files. That is due before the harness itself reads them.
     pub fn record_reads(&self, node: &str, recorder: &Recorder) {
         let Some(machine) = self.machines.get(node) else { return };
+        for (of_fault, path, _) in
+            machine.damages.lock().lost.extract_if(.., |(.., file)| reads::was_read(file))
+        {
+            recorder.machine(&MachineEvidence {
+                of_fault,
+                node: node.to_owned(),
+                seen: Seen::ReadBack { path },
+            });
+        }
         for (of_fault, path, wound) in &mut machine.damages.lock().done {
             if let Some(was_read) = wound.take_whether_read() {
                 let seen = Seen::DamagedFile { path: path.clone(), was_read };

@@ -114,6 +114,7 @@ pub(super) struct Running<'a> {
     traffic: RefCell<task::JoinHandle<()>>,
     clock: LoadClock,
     director: RefCell<Option<Director>>,
+    is_controlled: bool,
 }
 
 /// How far a run came after its main phase.
@@ -199,6 +200,7 @@ impl<'a> Running<'a> {
             traffic,
             clock,
             director: director.into(),
+            is_controlled,
         })
     }
 
@@ -213,6 +215,7 @@ impl<'a> Running<'a> {
             epoch: self.epoch,
             speed: &self.speed,
             stop: &self.stop,
+            is_controlled: self.is_controlled,
             options,
             runtime: &self.system.runtime,
             subscribers: self.subscribers.as_ref(),

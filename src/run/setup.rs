@@ -56,7 +56,8 @@ pub fn system(
 ) -> Result<System, SetupError> {
     let recorder = Recorder::create(folder.history()).map_err(SetupError::Folder)?;
     record_contract(workload, &*protocol(workload)?, &recorder, |declared| {
-        declared.directs_from = workload.directed_kinds().next().map(|_| workload.faults.len() as u64);
+        let planned = workload.drawn_kinds.iter().copied().chain(workload.directed_kinds());
+        declared.planned = histories::sorted(planned.map(str::to_owned));
         declared.simulated = options.simulation.is_some();
         declared.premises = workload.requests.iter().filter_map(|request| request.declared()).collect();
     });
@@ -400,6 +401,7 @@ pub(super) fn record_contract(
         .filter(|model| *model != tracer::FileSystem::default())
         .map(|model| model.name().to_owned());
     declared.opaque_errors = true;
+    declared.promises = Some(workload.promised());
     declared.shards = workload.shards();
     declared.hints.clone_from(&workload.hints);
     recorder.begin(&run, &declared);

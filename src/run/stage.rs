@@ -1,7 +1,7 @@
 //! The system from the start of the main phase until it is shut down: lifting faults, and waiting until the replicas
 //! agree.
 
-use std::cell::RefCell;
+use std::cell::{Cell, RefCell};
 use std::sync::Arc;
 use std::sync::mpsc::{self, RecvTimeoutError, Sender};
 use std::time::{Duration, Instant};
@@ -15,10 +15,10 @@ use super::at;
 use super::context::RunContext;
 use super::folder::Folder;
 use super::options::Options;
-use super::settle::{LastLook, written_keys};
+use super::settle::{Depth, LastLook, written_keys};
 use super::time_limit::CpuAwareTimeout;
 use checks::Capability;
-use clients::load::{Extent, LoadSpeed, Plan, Prober, Subscribers};
+use clients::load::{Extent, FinalOperations, LoadSpeed, Plan, Prober, Subscribers};
 use histories::history::Phase;
 use loads::Replica;
 use workload::fault::world::Message;
@@ -48,6 +48,8 @@ pub struct Stage<'a> {
     pub speed: &'a Arc<LoadSpeed>,
     /// Set to end the load, and with it the main phase.
     pub stop: &'a watch::Sender<bool>,
+    /// Whether a person controls the load.
+    pub(super) is_controlled: bool,
     pub(super) options: &'a Options,
     pub(super) runtime: &'a Runtime,
     pub(super) subscribers: Option<&'a Subscribers>,
@@ -136,7 +138,9 @@ impl Stage<'_> {
             };
             let settle = self.workload.settle;
             let patience = Settle { after: None, within: settle.within.min(REFUSES_FOR), ..settle };
-            let is_served = self.last_look(&|| self.is_cut_short()).finish(Extent::Shared, patience).await;
+            let mut finals = FinalOperations::new(self.plan, &shared.targets, Extent::Shared, &[]);
+            let is_served =
+                self.last_look(Depth::Once, &|| self.is_cut_short()).finish(&mut finals, patience).await;
             is_served == Some(true) && is_shown
         };
         let serves = || shared.readiness.is_ready(node) && (!is_readable || self.runtime.block_on(answers()));
@@ -169,24 +173,38 @@ impl Stage<'_> {
             healed = Instant::now();
             is_whole = self.await_nodes();
         }
-        let is_settled = is_whole && self.settle(healed);
+        let is_settled = is_whole && self.settle(healed)?;
         shared.plan.ids.iter().for_each(|node| shared.machines.record_reads(node, &shared.recorder));
         Ok(is_settled)
     }
 
-    /// Waits until the replicas agree. Returns false if it was cut short.
-    fn settle(&self, healed: Instant) -> bool {
+    /// Performs the ending. Returns false if it was cut short.
+    fn settle(&self, healed: Instant) -> Result<bool, String> {
+        let (workload, failure) = (self.workload, Cell::new(Ok(())));
         self.traffic.borrow().abort();
-        self.last_look(&|| self.is_cut_short()).perform(healed)
-    }
-
-    fn last_look<'s>(&'s self, cut_short: &'s dyn Fn() -> bool) -> LastLook<'s> {
-        let Stage { workload, shared, plan, subscribers, runtime, .. } = *self;
+        let restart = || {
+            let _ = self.nemesis.send(Message::Restart);
+            // A node may give up on a peer that is not up yet.
+            (0..2).all(|_| self.heal().map_err(|why| failure.set(Err(why))).is_ok() && self.await_nodes())
+        };
         // Maelstrom reads each node once, and counts these reads in the messages per operation.
         let is_counted = workload.client.maelstrom.as_ref().is_some_and(|spec| {
             workload.is_from_flags || workload.settle.after.is_some() || spec.goals != Default::default()
         });
-        LastLook { workload, shared, plan, subscribers, runtime, is_thorough: !is_counted, cut_short }
+        // A node may refuse to start with damaged files.
+        let restarts = workload.ends_with_restart() && self.shared.machines.damaged().is_empty();
+        let depth = match is_counted {
+            true => Depth::Once,
+            false if self.is_controlled => Depth::Reads,
+            false => Depth::Whole(restarts.then_some(&restart)),
+        };
+        let is_settled = self.last_look(depth, &|| self.is_cut_short()).perform(healed);
+        Ok(failure.get().map(|()| is_settled)?)
+    }
+
+    fn last_look<'s>(&'s self, depth: Depth<'s>, cut_short: &'s dyn Fn() -> bool) -> LastLook<'s> {
+        let Stage { workload, shared, plan, subscribers, runtime, .. } = *self;
+        LastLook { workload, shared, plan, subscribers, runtime, depth, cut_short }
     }
 
     /// Settles as at the end of a run, then returns to the main phase. The load must be stopped. Returns the history's

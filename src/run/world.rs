@@ -386,6 +386,7 @@ impl Machines for RealWorld {
             .reboot(node)
             .map_err(|error| format!("the shared memory of {node} could not be ended: {error}"))?;
         cluster.renew_boot_id(node).map_err(|error| error.to_string())?;
+        machines.record_reads(node, recorder);
         machines.lose_power(node, torn, targets.written(), recorder.clock())
     }
 
@@ -434,6 +435,6 @@ impl Machines for RealWorld {
     }
 
     fn record(&mut self, evidence: &MachineEvidence) {
-        self.shared.recorder.machine(evidence);
+        self.shared.machines.record(evidence, &self.shared.recorder);
     }
 }

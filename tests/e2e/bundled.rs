@@ -58,7 +58,7 @@ fn a_valid_run_writes_all_results() {
     }
     let history = reader::read(&folder.join("history.jsonl")).unwrap();
     assert_eq!(history.lives["B"].len(), 2);
-    assert_eq!(history.asked.len(), 3, "harness check has to know what was asked: {:?}", history.asked);
+    assert_eq!(history.asked.len(), 4, "harness check has to know what was asked: {:?}", history.asked);
     assert!(history.converged_ms.is_some() && !history.torn);
     let (code, out, err) = lab.check(&folder.join("history.jsonl"));
     assert_eq!(code, Some(0), "{out}{err}");

@@ -106,7 +106,11 @@ fn a_node_that_forgets_is_caught_under_it() {
 fn one_that_begins_none_of_its_faults_has_tested_nothing() {
     let lab = lab(r#"*'"healed"'*) echo '[{"client": 0, "f": "write"}]';;"#);
     let results = run(&lab, &["--unset=checks.durability"]).expect_code(3).json();
-    assert!(results["why"].to_string().contains("the director began no fault"), "{}", results["why"]);
+    assert!(
+        results["why"].to_string().contains("has planned faults `kill`, but none began"),
+        "{}",
+        results["why"]
+    );
 }
 
 #[test]

@@ -23,7 +23,7 @@ fn a_run_that_passes_removes_only_the_directories_that_it_created() {
 #[test]
 fn a_run_that_does_not_pass_keeps_the_data() {
     // No node is restarted, so the verdict is `unknown`.
-    let (lab, ended) = Spec { checks: "durability = \"required\"", ..discarding("unknown") }.run();
-    ended.expect_code(3);
+    let lab = Spec { checks: "durability = \"required\"", ..discarding("unknown") }.lab();
+    lab.run(&["--quiet", "--set", "promises.restart=false"]).expect_code(3);
     assert!(lab.folder().join("nodes/A/lww-A.log").exists());
 }

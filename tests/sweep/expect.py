@@ -4,8 +4,9 @@ from enum import Enum
 
 from plan import Plan
 
+BROKEN_PROMISES = "stops errs needs-all empties-log"
 # A store with one of these may never pass, whatever the clients have seen.
-PERMANENT_FLAWS = "usurper endless-election ignores-tokens"
+PERMANENT_FLAWS = f"usurper endless-election ignores-tokens {BROKEN_PROMISES}"
 
 
 class Store(Enum):

@@ -8,6 +8,7 @@ from pathlib import Path
 from random import Random
 
 from backends import FIXED_ADDRESS, PORT, in_compose, on_a_host
+from expect import BROKEN_PROMISES
 from over_grpc import PROTO
 from plan import Plan, ms, python
 from surroundings import own_network
@@ -150,14 +151,6 @@ def flaw(plan: Plan) -> None:
     plan.store.update(flaw=plan.features[-1], flawed=nodes)
 
 
-def exits_once(plan: Plan) -> None:
-    flaw(plan)
-    # Only this mode forbids an exit under a fault. A command at another node is no excuse in any mode.
-    commands_at = [fault.get("run", {}).get("node") for fault in plan.workload["fault"]]
-    if plan.has("chaos") or any(node in (None, *plan.store["flawed"]) for node in commands_at):
-        plan.workload["checks.crashes"] = "required"
-
-
 def read_only(plan: Plan) -> None:
     flaw(plan)
     plan.store["moment"] = "restart"
@@ -261,10 +254,9 @@ FLAWS = [
     Feature("right-down-until-heal", 3, lambda p: p.fault("kill", p.node())),
     Feature("hangs", 2, flaw, unless=LAST_COPY),
     Feature("refuses", 2, flaw, unless=LAST_COPY),
-    # A custom operation that was refused without a fault may be so for good.
-    Feature("read-only", 2, read_only, unless=f"{LAST_COPY} chaos refuses-a-while"),
+    Feature("read-only", 2, read_only, unless=LAST_COPY),
     Feature("exits", 1, flaw, unless=LAST_COPY),
-    Feature("exits-once", 1, exits_once, unless=f"{LAST_COPY} rejoin"),
+    Feature("exits-once", 1, flaw, unless=f"{LAST_COPY} rejoin"),
     Feature("forgets", 4, flaw, unless=LAST_COPY),
     # A bank may show old balances, and the others have no reads.
     Feature("stale", 3, flaw, unless=f"{LAST_COPY} bank queue lock unique-ids"),
@@ -350,9 +342,17 @@ def tells_roles(plan: Plan) -> None:
     plan.protocol["status"] = {**request, "role": "/role", "term": "/value/term", "leader": "/value/leader"}
 
 
+def changes(plan: Plan) -> list[str]:
+    return [f for f in plan.protocol if f not in ("kind", "status", "read", "list")]
+
+
 def routes_to_leader(plan: Plan) -> None:
-    changes = [f for f in plan.protocol if f not in ("kind", "status", "read", "list")]
-    plan.workload["load.route"] = dict.fromkeys(changes, "leader")
+    plan.workload["load.route"] = dict.fromkeys(changes(plan), "leader")
+
+
+def refers_to_leader(plan: Plan) -> None:
+    plan.store["standbys"] = True
+    plan.workload["promises.serve"] = [{"by": "leader", "operations": changes(plan)}]
 
 
 def routes_to_untold_leader(plan: Plan) -> None:
@@ -388,7 +388,7 @@ ROLES = [
     Feature("standbys", 0.5, lambda p: p.store.update(standbys=True), needs="to-leader"),
     Feature("leaders-by-turns", 0.4, lambda p: p.store.update(leaders=p.nodes[:2]), needs="roles", unless="standbys"),
     # Only their refusals tell that these nodes do not lead.
-    Feature("referrals", 0.4, lambda p: p.store.update(standbys=True), needs="replicas", unless="to-leader leaders-by-turns grpc protocol-file read-only"),
+    Feature("referrals", 0.4, refers_to_leader, needs="replicas", unless="to-leader leaders-by-turns grpc protocol-file read-only"),
     Feature("usurper", 0.2, lambda p: p.store.update(usurper="E"), needs="leader-check"),
     Feature("role-in-answers", 0.6, tells_role_in_answers, needs="roles"),
     Feature("no-terms", 0.5, hides_terms, needs="roles", unless="leader-check"),
@@ -437,6 +437,56 @@ TIMESTAMPS = [
 ]
 
 
+def recover(plan: Plan) -> float:
+    """Lets the time to recover from all faults pass, and returns its end."""
+    plan.clock_s += 2.5
+    return plan.clock_s
+
+
+def stops(plan: Plan) -> None:
+    plan.store["stops"] = {"node": plan.nodes[-1], "at_s": plan.clock_s + 0.3}
+    plan.fault("pause", plan.nodes[0], 0.8)
+    if plan.has("may-stop"):
+        plan.workload["promises.may-stop"] = plan.nodes[-1]
+
+
+def errs(plan: Plan) -> None:
+    plan.store["errs_s"] = [begin := recover(plan), begin + 1]
+    plan.clock_s += 1.2
+    if plan.has("may-fail"):
+        plan.workload["promises.may-fail"] = 0.5
+
+
+def serves_under_kill(plan: Plan) -> None:
+    by = "majority" if plan.has("replicas") and plan.workload["seed"] % 2 else "each"
+    plan.workload["promises.serve"] = [{"by": by, "under": ["kill"], "within": "300ms"}]
+    begin = recover(plan)
+    plan.fault("kill", plan.nodes[-1], 1.5)
+    if plan.has("needs-all"):
+        plan.store["busy_s"] = [begin + 0.5, begin + 1.2]
+
+
+def keeps_on_disk(plan: Plan) -> None:
+    plan.workload["checks.durability"] = "required"
+    if plan.has("empties-log"):
+        plan.store.update(flaw="forgets", flawed=plan.nodes, moment="restart")
+
+
+# After these, the time to recover has no certain end.
+OF_OPERATORS = f"chaos upgrade rollback join leave rejoin wipe wipe-monitor corrupt-file {LAST_COPY} election-at-heal"
+REFUSING = "refuses-a-while warms-up fails-writes standbys referrals untold-leader"
+NOT_SERVING = f"{OF_OPERATORS} {REFUSING} {SEARCHES} single external kill lock"
+NOT_RESTARTED = f"wipe wipe-monitor corrupt-file {LAST_COPY} external hidden-timestamps skewed-clocks"
+# For a store without another flaw. Each promise comes with a store that keeps it, and with one that breaks it.
+PROMISES = [
+    Feature("no-promise", 3, lambda p: None),
+    *(Feature(name, 2, stops, unless=f"{OF_OPERATORS} single external") for name in ("may-stop", "stops")),
+    *(Feature(name, 1, errs, unless=f"{OF_OPERATORS} lock") for name in ("may-fail", "errs")),
+    *(Feature(name, 15, serves_under_kill, unless=NOT_SERVING) for name in ("serves-under-kill", "needs-all")),
+    *(Feature(name, 10, keeps_on_disk, needs="timestamps", unless=NOT_RESTARTED) for name in ("keeps-on-disk", "empties-log")),
+]
+
+
 def directed_faults(plan: Plan) -> None:
     faults, plan.workload["fault"] = plan.workload["fault"], []
     kinds = sorted({key for fault in faults for key in fault} - {"at", "for"})
@@ -477,7 +527,7 @@ def interrupts(plan: Plan) -> None:
 # The ways in which a load ends before its time. A simulation is judged only as a whole.
 ENDINGS = [
     Feature("fail-fast", 0.2, lambda p: None, unless="simulated"),
-    Feature("interrupted", 0.1, interrupts, unless="simulated"),
+    Feature("interrupted", 0.1, interrupts, unless=f"simulated {BROKEN_PROMISES}"),
 ]
 
 
@@ -520,6 +570,8 @@ def draw(seed: int, folder: Path, simulate: bool = False) -> Plan:
     for feature in SURROUNDINGS + ROLES + TIMESTAMPS:
         if apart.random() < feature.chance and feature.fits(plan):
             feature.switch_on(plan)
+    if plan.has("right") and not plan.has("usurper endless-election"):
+        one_of(PROMISES)
     for feature in SPELLINGS + ENDINGS:
         if plan.rng.random() < feature.chance and feature.fits(plan):
             feature.switch_on(plan)

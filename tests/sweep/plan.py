@@ -58,7 +58,8 @@ class Plan:
         self.clock_s += lasts_s + then_s + self.store.get("start_s", 0)
 
     def duration_s(self) -> float:
-        return max(2, self.clock_s + 0.2)
+        # `[chaos]` needs room for each of its kinds.
+        return max(3.5 if self.has("chaos") else 2, self.clock_s + 0.2)
 
     def write(self) -> None:
         (self.folder / "notes").mkdir(parents=True)

@@ -103,6 +103,14 @@ class Node:
         with self.changed:
             self.flaw.forgotten(self.log)
 
+    def stop_once(self) -> None:
+        """As a node does that has lost its lease."""
+        if (stops := self.settings.get("stops")) and stops["node"] == self.flaw.node and not self.flaw.noted("stopped"):
+            while self.flaw.load_s() < stops["at_s"]:
+                time.sleep(0.05)
+            self.flaw.note("stopped")
+            os._exit(1)
+
     def tail(self, request: Json) -> Json:
         with self.changed:
             after = len(self.log) if request["after"] is None else request["after"]
@@ -133,6 +141,9 @@ class Node:
         begin_s, end_s = self.settings.get("busy_s", (0, 0))
         if self.flaw.refuses(changes) or time.monotonic() < self.serves_from or begin_s < self.flaw.load_s() < end_s:
             return REFUSAL
+        begin_s, end_s = self.settings.get("errs_s", (0, 0))
+        if begin_s < self.flaw.load_s() < end_s and "passed" not in op and op["f"] != "watch" and self.chance.random() < 0.25:
+            return {"type": "info", "error": "an exception"}
         if self.flaw.has_no_leader() and (changes or self.settings["reads_need_leader"]):
             return REFUSAL
         if changes and self.role == "replica" and self.settings.get("standbys"):
@@ -196,6 +207,7 @@ def main() -> None:
     listener = socket.create_server(("", int(port)))
     threading.Thread(target=node.replicate, daemon=True).start()
     threading.Thread(target=node.forget_unasked, daemon=True).start()
+    threading.Thread(target=node.stop_once, daemon=True).start()
     node.accept(listener)
 
 

@@ -225,7 +225,7 @@ fn quick_ones_are_quick() {
     for path in shipped().into_iter().filter(|path| !system(path).contains("lab")) {
         let workload = load(&path);
         assert!(workload.load.duration <= Duration::from_secs(12), "{}", workload.name);
-        assert_eq!(workload.cluster.durability, Durability::Disk);
+        assert_eq!(workload.cluster.durability == Durability::Disk, workload.name != "outage");
     }
 }
 
@@ -320,7 +320,7 @@ fn overrides_override() {
     assert_eq!(workload.cluster.port, Some(9000));
     assert_eq!(workload.seed, 7);
     assert_eq!(workload.vars["node"], "/bin/sh -c true");
-    assert_eq!(workload.checks.len(), 3);
+    assert_eq!(workload.checks.len(), 4);
 }
 
 /// If the old leader returns before the election deadline, failover is not tested.

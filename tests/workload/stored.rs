@@ -211,7 +211,7 @@ fn a_workload_that_the_lab_saved_loads() {
     let workload = Workload::load(&stored("e5dee82", "lab-saved.toml"), &overrides).unwrap();
     let faults: Vec<_> = workload.faults.iter().map(|fault| (fault.f, fault.at.as_millis())).collect();
     assert_eq!(faults, [("kill", 1000), ("partition", 2593)]);
-    assert_eq!((workload.requests.len(), workload.checks.len(), workload.seed), (1, 10, 244_479_802));
+    assert_eq!((workload.requests.len(), workload.checks.len(), workload.seed), (1, 11, 244_479_802));
 }
 
 /// Runs `harness` in a copy of a stored folder, with `words` as its arguments. Returns the copy, and the JSON that was printed.

@@ -7,7 +7,7 @@ use histories::history::History;
 use loads::{LOADS, Load, OpSpec, Replica};
 
 /// A check, registered in [`CHECKS`](crate::CHECKS).
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub struct Check {
     /// Name in `[checks]`.
     pub name: &'static str,

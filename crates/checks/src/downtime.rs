@@ -4,27 +4,20 @@
 //! whoever reads `valid` must not take it for "it worked". The sentences say when, and never why.
 
 use crate::Run;
-use crate::facts::followers::follows;
 use crate::facts::outages::main_phase;
 use crate::findings::text::list;
-use histories::history::{Fault, History, Impact, Life, Op};
+use histories::history::{History, Life, Op};
 use loads::spec_in;
 
 /// The shortest time without an acknowledged write that is named, ns. Elections and restarts usually take less.
 const OUTAGE_NS: u64 = 3_000_000_000;
 /// How long a node must have had to become ready, ns.
 const START_NS: u64 = 2_000_000_000;
-/// A node that got fewer writes is not named.
-const MIN_OPERATIONS: usize = 10;
-/// "Nearly all" writes, in percent.
-const NEARLY_ALL: usize = 90;
 /// The most faults that a sentence names.
 const NAMED_FAULTS: usize = 2;
 
-/// One sentence for the longest time without an acknowledged write, for nodes that acknowledged hardly any, and for each
-/// node that did not become ready after its last restart. `unserved`: the sentences of [`unserved`](crate::unserved), which
-/// already name nodes that refuse.
-pub fn downtime(run: &Run, unserved: &[String]) -> Vec<String> {
+/// One sentence for the longest time without an acknowledged write, and for each node that did not become ready after its last restart.
+pub fn downtime(run: &Run) -> Vec<String> {
     let (history, load) = (run.history, run.load);
     let main = main_phase(history);
     let must_succeed = |op: &Op| load.spec(&op.f).mutates() && !load.spec(&op.f).may_fail;
@@ -36,9 +29,6 @@ pub fn downtime(run: &Run, unserved: &[String]) -> Vec<String> {
         let noun = if spec_in(load, &first.f).sends() { "message" } else { "write" };
         if writes.iter().any(|op| op.is_ok()) {
             sentences.extend(longest_outage(history, &writes, noun));
-            if unserved.is_empty() {
-                sentences.extend(refusing(history, &writes, noun));
-            }
         } else {
             sentences
                 .push(format!("No {noun} was ever acknowledged, of {} that clients sent.", writes.len()));
@@ -92,39 +82,6 @@ fn longest_outage(history: &History, writes: &[&Op], noun: &str) -> Option<Strin
     };
     let [long, from, to] = [to_ns - from_ns, from_ns, to_ns].map(seconds);
     Some(format!("No {noun} was acknowledged for {long}, from {from} to {to}{meanwhile}.{others}"))
-}
-
-/// Nodes that acknowledged hardly any of the writes that came while they ran: in the whole run, or since their last restart.
-fn refusing(history: &History, writes: &[&Op], noun: &str) -> Option<String> {
-    let describe = |(node, lives): (&str, &[Life])| {
-        let is_own_pause = |fault: &&Fault| {
-            fault.does(&[Impact::PausesProcess]) && fault.target.iter().any(|id| &**id == node)
-        };
-        let pauses: Vec<&Fault> = history.faults.iter().filter(is_own_pause).collect();
-        let count = |lives: &[Life]| {
-            let from_ns = lives.first()?.started_ns;
-            let all = &writes[writes.partition_point(|op| op.invoked_ns < from_ns)..];
-            let ran = |op: &Op| {
-                lives.iter().any(|life| {
-                    life.ready_ns.is_some_and(|ns| ns <= op.invoked_ns)
-                        && life.ended_ns.is_none_or(|ns| until_ns(op) < ns)
-                }) && !pauses.iter().any(|pause| pause.overlaps(op.invoked_ns, until_ns(op)))
-            };
-            let own = all.iter().filter(|op| op.node.as_deref() == Some(node) && ran(op));
-            let (asked, acked) =
-                own.fold((0, 0), |(asked, acked), op| (asked + 1, acked + usize::from(op.is_ok())));
-            // Where writes go to the leader, a follower gets only the few of clients that look for it.
-            let is_bystander = || 2 * asked * history.lives.len() < all.len() && follows(history, node);
-            (asked >= MIN_OPERATIONS && 100 * (asked - acked) >= NEARLY_ALL * asked && !is_bystander())
-                .then(|| format!("{node} acknowledged {acked} of {asked}"))
-        };
-        let since_restart = || count(lives.get(lives.len().checked_sub(1).filter(|last| *last > 0)?..)?);
-        count(lives).or_else(|| since_restart().map(|text| format!("{text} since its restart")))
-    };
-    let nodes = history.lives.iter().map(|(node, lives)| (&**node, lives.as_slice()));
-    let nodes: Vec<String> = nodes.filter_map(describe).collect();
-    let who = if nodes.len() == 1 { "a node" } else { "some nodes" };
-    (!nodes.is_empty()).then(|| format!("Nearly all {noun}s to {who} failed or timed out: {}.", list(&nodes)))
 }
 
 /// `life`: the last one of `node`. If it ended by itself, that is reported with its log.

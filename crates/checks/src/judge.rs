@@ -4,19 +4,15 @@
 use std::sync::LazyLock;
 
 use crate::causes::{unsent, unsynced};
-use crate::facts::final_answers;
 use crate::levels::Arranged;
 use crate::plain::PlainCheck;
 use crate::{
-    Capability, Check, CheckMode, CheckResult, DecodedHistory, Need, Run, Verdict, Violation, catch_panic,
-    evidence, in_pairs, unobserved,
+    Capability, Check, CheckMode, CheckResult, DecodedHistory, Need, Run, Verdict, catch_panic, evidence,
+    in_pairs, premises,
 };
 use histories::history::calls::Calls;
 use histories::history::{History, Outcome};
 use loads::OpSpec;
-
-/// The kinds of violation that only a final answer proves.
-const OF_THE_END: [&str; 2] = ["lost", "no-such-sum"];
 
 /// A check's name, its mode, and its result.
 pub type Checked = (String, CheckMode, CheckResult);
@@ -62,16 +58,8 @@ fn judge_with(asked: &[(&str, CheckMode)], run: &Run, session_view: &SessionView
                 CheckResult::unknown(format!("it cannot judge a history with `{}`", op.name))
             }
             (Some(check), None) => catch_panic(name, || {
-                let result = session_view.confirm(check, understood.judge(check));
-                let result = crate::excuses::apply(run, check, result);
-                let result = evidence::earned(run, check, saw_the_end(run, check, result));
-                let result = match offer.has(Capability::Processes) {
-                    false => unobserved::apply(run, check, result, |other| {
-                        saw_the_end(other, check, DecodedHistory::new(other).of(other).judge(check))
-                    }),
-                    true => with_observed_causes(run, result),
-                };
-                with_early_end(run, result)
+                let result = premises::judge(run, check, understood.judge(check));
+                explained(run, evidence::earned(run, check, session_view.confirm(check, result)))
             })
             .unwrap_or_else(CheckResult::given_up),
             (None, _) => CheckResult::unknown(crate::unchecked::reason(name)),
@@ -85,62 +73,23 @@ fn judge_with(asked: &[(&str, CheckMode)], run: &Run, session_view: &SessionView
     in_pairs::map(history, asked, made)
 }
 
-/// The reason of an undecided check may advise a change to a workload that was not performed to its end.
-fn with_early_end(run: &Run, mut result: CheckResult) -> CheckResult {
+/// Completes the causes, and the reason of an undecided check.
+fn explained(run: &Run, mut result: CheckResult) -> CheckResult {
+    for violation in &mut result.violations {
+        let inferred = std::mem::take(&mut violation.cause);
+        // Nearly every cause rests on what a node was sent, or on its having run all the time. What a power loss took was observed,
+        // so it comes before what was inferred.
+        if run.backend.has(Capability::Processes) {
+            violation.cause = unsynced::explain(run, violation)
+                .or(|| inferred)
+                .or(|| unsent::explain(run.history, violation));
+        }
+    }
+    // The reason may advise a change to a workload that was not performed to its end.
     if let (Verdict::Unknown, Some(by), Some(reason)) = (result.verdict, run.cut_short, &mut result.reason) {
         *reason = format!("{by} ended the load early, so this may not hold for a whole run: {reason}");
     }
     result
-}
-
-/// What a power loss took was observed, so it replaces a cause that was inferred. Lost messages explain what has no other.
-fn with_observed_causes(run: &Run, mut result: CheckResult) -> CheckResult {
-    for violation in &mut result.violations {
-        violation.cause = unsynced::explain(run, violation)
-            .or(|| std::mem::take(&mut violation.cause))
-            .or(|| unsent::explain(run.history, violation));
-    }
-    result
-}
-
-/// A check of operations alone takes the last answer for the final state, and knows nothing of kills. This keeps a loss only
-/// if a final answer proves it, and `valid` only if there are such answers for all that was changed.
-fn saw_the_end(run: &Run, check: &Check, mut result: CheckResult) -> CheckResult {
-    let (history, load) = (run.history, run.load);
-    if check.plain.is_none() || !final_answers::are_expected(history, load) {
-        return result;
-    }
-    let finals: Vec<u64> = histories::sorted(final_answers::of(history, load).map(|op| op.index));
-    // A timeless check does not wait for anything to arrive, but only a final answer proves that all is gone.
-    let mut doubt = match check.timeless {
-        true => final_answers::left_empty(history, load),
-        false => final_answers::gap(history, load, run.setup),
-    };
-    let mut is_proved = |violation: &Violation| {
-        let ops = || violation.ops.iter().filter_map(|index| history.op(*index));
-        let Some(read) = ops().find(|op| finals.binary_search(&op.index).is_ok()) else { return false };
-        // The first operation may be a read, which saw what had been added earlier.
-        let added = ops().find(|op| loads::spec(&op.f).mutates());
-        let undrained = final_answers::undrained(history, load);
-        let excuse = final_answers::why_loss_is_unproven(history, run.copies(), undrained, added, read);
-        let is_proved = excuse.is_none();
-        doubt = doubt.take().or(excuse);
-        is_proved
-    };
-    let found = result.violations.len();
-    result.violations.retain(|violation| !OF_THE_END.contains(&violation.kind) || is_proved(violation));
-    match result.violations.len() {
-        0 if found > 0 || doubt.is_some() => {
-            let reason = doubt
-                .unwrap_or_else(|| "something is missing from an answer that was not a final one".to_owned());
-            CheckResult { verdict: Verdict::Unknown, reason: Some(reason), violations_total: 0, ..result }
-        }
-        left if left < found => {
-            result.affected.retain(|kind, _| !OF_THE_END.contains(kind));
-            CheckResult { violations_total: left as u64, ..result }
-        }
-        _ => result,
-    }
 }
 
 /// The operations of a run as sessions, regardless of the nodes that served them.

@@ -15,7 +15,6 @@ mod decoded;
 mod downtime;
 pub mod early;
 pub mod evidence;
-mod excuses;
 mod facts;
 mod findings;
 mod in_pairs;
@@ -26,22 +25,26 @@ pub mod offer;
 pub mod operations;
 pub mod own;
 pub mod power;
+pub mod premise;
+mod premises;
+mod promises;
 mod run;
 mod setup;
 pub mod start;
 mod stops;
 mod unchecked;
-mod unobserved;
 
 use std::collections::BTreeMap;
 
+use histories::history::Op;
 use serde_json::{Map, Value as Json};
 
 pub use causes::{Cause, Mistake, logged};
 pub use check::{Check, DetectedMistake, Measures, Need, Scope, Sight, Understands};
 pub use checks::assertions::{self, ASSERTIONS};
 pub use checks::{
-    CHECKS, FORBIDDEN_LINES, OF_OPERATIONS, RECOVERY, find, find_beside, find_of_operations, names, of_load,
+    CHECKS, FORBIDDEN_LINES, OF_OPERATIONS, RECOVERY, SERVED, SERVICE, find, find_beside, find_of_operations,
+    names, of_load,
 };
 pub use checks::{Owed, WATCH, watchers_owed};
 pub use copies::Copies;
@@ -60,10 +63,22 @@ pub use histories::check::{
 };
 pub use judge::{Checked, judge};
 pub use offer::{Capability, Offer};
+pub use promises::duty::recovery_ns;
+pub use promises::unpromised;
 pub use run::Run;
 pub use setup::Setup;
 pub use stops::right_stops;
 pub use unchecked::weaker_level;
+
+/// `ops` by a name that they have, such as their node's.
+fn grouped<'h>(
+    ops: impl Iterator<Item = &'h Op>,
+    by: impl Fn(&'h Op) -> Option<&'h str>,
+) -> BTreeMap<&'h str, Vec<&'h Op>> {
+    let mut groups: BTreeMap<_, Vec<_>> = BTreeMap::new();
+    ops.filter_map(|op| Some((by(op)?, op))).for_each(|(name, op)| groups.entry(name).or_default().push(op));
+    groups
+}
 
 /// How a check's verdict affects the run.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
@@ -107,10 +122,13 @@ pub struct Violation {
     pub story: String,
     /// Why it happened, if the history shows it.
     pub cause: Cause,
-    /// [`Op::index`](histories::history::Op::index) of the operations that prove it, in time order.
+    /// [`Op::index`] of the operations that prove it, in time order.
     pub ops: Vec<u64>,
     /// Faults in force during these operations: `kill B 3.0–7.0 s`.
     pub faults: Vec<String>,
+    /// What it rests on, besides what all violations of such a check do.
+    #[serde(skip)]
+    pub premises: Vec<premise::Premise>,
     /// Text diagram, where one helps.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub diagram: Option<Diagram>,

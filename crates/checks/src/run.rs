@@ -1,13 +1,11 @@
 //! A run as the checks see it.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::OnceLock;
+use std::sync::{LazyLock, OnceLock};
 
 use crate::Setup;
 use crate::copies::Copies;
 use crate::facts::finals::Finals;
-use crate::facts::followers;
-use crate::facts::roles::Roles;
 use crate::facts::routed::BROADCAST;
 use crate::facts::{Facts, failover, fenced, final_answers, past_links, refusals, swaps};
 use crate::offer::{EXTERNAL, FAILOVER, MEMBERS, Offer, SHARDS};
@@ -18,9 +16,10 @@ use histories::history::ending::Ending;
 use histories::history::machine::MachineEvidence;
 use histories::history::model::Settled;
 use histories::history::nemesis::Premise;
+use histories::history::promises::Promises;
 use histories::history::routed::Goals;
 use histories::history::suspended::Suspension;
-use histories::history::{History, Op, Phase};
+use histories::history::{History, Phase};
 use loads::watch::Promise;
 use loads::{Load, RunRecord};
 
@@ -63,7 +62,15 @@ pub struct Run<'h> {
     pub messages: Option<u64>,
     /// The single requests that set up its scenario.
     pub premises: &'h [Premise],
-    /// The number of a director's first fault, if it was to begin any.
+    pub promises: &'h Promises,
+    /// The indices of the operations that ended with a refusal that the protocol names.
+    pub refusals: &'h BTreeSet<u64>,
+    /// Whether it was recorded with its promises. Only then were final reads that differ from a node's state repeated, and files
+    /// watched after a power loss.
+    pub has_promises: bool,
+    /// The kinds of fault that have to happen.
+    pub planned: &'h [String],
+    /// In older runs: the number of a director's first fault, if it was to begin any.
     pub directs_from: Option<u64>,
     /// What clients have returned for operations that did not succeed, by their index.
     pub failed_outputs: Option<&'h BTreeMap<u64, serde_json::Value>>,
@@ -79,7 +86,6 @@ pub struct Run<'h> {
     copies: OnceLock<Copies<'h>>,
     facts: OnceLock<Facts<'h>>,
     finals: OnceLock<Result<Finals<'h>, String>>,
-    roles: OnceLock<Roles<'h>>,
     calls: OnceLock<Option<Calls>>,
 }
 
@@ -91,13 +97,17 @@ impl<'h> Run<'h> {
 
     /// First adds to the history what only all of it together tells. That belongs in the results, too.
     pub fn prepared(record: &'h mut RunRecord) -> Self {
-        let RunRecord { history, load, goals, observed } = record;
+        let RunRecord { history, load, goals, promises, observed } = record;
         failover::note(history);
         // It follows the values of registers, by the names of their operations.
         if load.custom.is_none() {
             past_links::note(history);
         }
         refusals::note(history, load, observed.declared.opaque_errors);
+        // What subscribers get of a probe is no part of the load either.
+        if let Some(probe) = history.ops.iter().find(|op| op.probed().is_some()) {
+            history.deliveries.retain(|delivery| delivery.index < probe.index);
+        }
         let done_ns = history.phase_began_ns(Phase::Done).unwrap_or(u64::MAX);
         let count = observed.suspensions.partition_point(|suspension| suspension.began_ns() < done_ns);
         let (machines, suspensions) = (&observed.machines[..], &observed.suspensions[..count]);
@@ -128,30 +138,23 @@ impl<'h> Run<'h> {
             cut_short: observed.cut_short.as_deref(),
             messages: observed.declared.messages,
             premises: &observed.declared.premises,
+            promises,
+            refusals: &observed.refusals,
+            has_promises: observed.declared.promises.is_some(),
+            planned: &observed.declared.planned,
             directs_from: observed.declared.directs_from,
             failed_outputs: Some(&observed.failed_outputs),
             ..Self::of(history, load, *goals)
         }
     }
 
-    /// Whether `op` did not succeed at a node that could leave it to the leader.
-    pub(crate) fn is_left_to_leader(&self, op: &Op) -> bool {
-        !op.is_ok() && self.roles().explain(op, self.is_routed(op))
-    }
-
-    pub(crate) fn roles(&self) -> &Roles<'h> {
-        self.roles.get_or_init(|| Roles::of(self.history, self.load))
-    }
-
-    /// Whether clients send operations like `op` to the leader.
-    pub(crate) fn is_routed(&self, op: &Op) -> bool {
-        self.ending.is_some_and(|ending| followers::is_routed(op, &ending.to_leader))
-    }
-
     /// A part of this run's history, to be judged by itself.
     pub(crate) fn part<'p>(&'p self, history: &'p History) -> Run<'p> {
         let Run { mismatches, unconfirmed, maelstrom, shards, setup, delivery, watched, .. } = *self;
         Run {
+            promises: self.promises,
+            refusals: self.refusals,
+            has_promises: self.has_promises,
             mismatches,
             unconfirmed,
             maelstrom,
@@ -166,7 +169,8 @@ impl<'h> Run<'h> {
     fn of(history: &'h History, load: &'static Load, goals: Goals) -> Self {
         static NO_ASSERTIONS: Assertions = Assertions { sightings: Vec::new(), gaps: Vec::new() };
         static NONE: BTreeMap<u64, String> = BTreeMap::new();
-        static ALL_CONFIRMED: BTreeSet<u64> = BTreeSet::new();
+        static NO_OPS: BTreeSet<u64> = BTreeSet::new();
+        static UNDECLARED: LazyLock<Promises> = LazyLock::new(Promises::default);
         static NO_HINTS: BTreeMap<String, String> = BTreeMap::new();
         Run {
             history,
@@ -178,7 +182,11 @@ impl<'h> Run<'h> {
             assertions: &NO_ASSERTIONS,
             suspensions: &[],
             mismatches: &NONE,
-            unconfirmed: &ALL_CONFIRMED,
+            unconfirmed: &NO_OPS,
+            refusals: &NO_OPS,
+            promises: &UNDECLARED,
+            has_promises: false,
+            planned: &[],
             maelstrom: None,
             hints: &NO_HINTS,
             shards: &[],
@@ -200,7 +208,6 @@ impl<'h> Run<'h> {
             copies: OnceLock::new(),
             facts: OnceLock::new(),
             finals: OnceLock::new(),
-            roles: OnceLock::new(),
             calls: OnceLock::new(),
         }
     }
@@ -240,7 +247,10 @@ impl<'h> Run<'h> {
 
     /// The final states of the nodes, or the reason why there are none to judge.
     pub(crate) fn finals(&self) -> Result<&Finals<'h>, &str> {
-        self.finals.get_or_init(|| Finals::new(self.facts())).as_ref().map_err(String::as_str)
+        self.finals
+            .get_or_init(|| Finals::new(self.facts(), self.promises.may_diverge))
+            .as_ref()
+            .map_err(String::as_str)
     }
 
     /// The operations alone; `None` if there are too many.

@@ -1,7 +1,6 @@
 //! Nodes that were right to stop serving: after a disk error, or with a damaged file.
 //!
-//! What such a node refused does not count against it, but only if it served again once it was restarted or its file repaired. That
-//! shows that the fault was the reason, and lets the checks read what it had acknowledged.
+//! The report says so if it served again once it was restarted or its file repaired, which shows that the fault was the reason.
 
 use crate::Run;
 use crate::facts::ends::excuses_end;
@@ -10,20 +9,12 @@ use crate::findings::text::{at, counted, list};
 use histories::history::machine::{MachineEvidence, Seen};
 use histories::history::{Fault, Life, Op, Phase};
 
-/// A time in which a node need not have served.
 #[derive(Debug)]
 pub struct Stop<'h> {
     node: &'h str,
-    from_ns: u64,
     until_ns: u64,
     /// What the node did, for the report.
     pub sentence: String,
-}
-
-impl Stop<'_> {
-    pub(crate) fn excuses(&self, op: &Op) -> bool {
-        is_at(op, self.node) && (self.from_ns..=self.until_ns).contains(&op.invoked_ns)
-    }
 }
 
 /// Stops after disk errors, at most one for each fault and node, and refusals of damaged files, one for each repair.
@@ -104,7 +95,7 @@ impl<'h> Node<'_, 'h> {
         } else {
             return None;
         };
-        Some(Stop { node, from_ns: fault.began_ns, until_ns: ended_ns, sentence })
+        Some(Stop { node, until_ns: ended_ns, sentence })
     }
 
     /// `fault`: the earliest of those whose damage was undone at `repaired_ns`.
@@ -142,6 +133,6 @@ impl<'h> Node<'_, 'h> {
             list(&histories::sorted(paths)),
             at(repaired_ns)
         );
-        Some(Stop { node, from_ns: fault.began_ns, until_ns: repaired_ns, sentence })
+        Some(Stop { node, until_ns: repaired_ns, sentence })
     }
 }

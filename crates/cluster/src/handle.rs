@@ -372,12 +372,6 @@ impl Cluster {
         self.shared.nodes.get(node).map(|node| self.processes.cpu_waits(node)).unwrap_or_default()
     }
 
-    /// The longest timeout with which a thread of the node is sleeping, among those up to `longest`. `None`:
-    /// no thread sleeps with such a timeout, or the system is not Linux.
-    pub fn longest_sleep(&self, node: &str, longest: Duration) -> Option<Duration> {
-        self.processes.longest_sleep(self.shared.nodes.get(node)?, longest)
-    }
-
     /// Waits until the node's current life and all processes it left behind have ended. `None`: it is still
     /// running at the deadline, or was never started.
     pub fn wait_exit(&self, node: &str, deadline: Instant) -> Option<ExitStatus> {

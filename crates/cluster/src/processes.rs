@@ -18,7 +18,6 @@ pub(crate) trait Processes: Debug + Send + Sync {
     fn state(&self, node: &NodeProcess) -> NodeState;
     fn is_idle(&self, node: &NodeProcess, within: Duration) -> bool;
     fn cpu_waits(&self, node: &NodeProcess) -> CpuWaits;
-    fn longest_sleep(&self, node: &NodeProcess, longest: Duration) -> Option<Duration>;
     /// Kills all processes, once, and returns those that have survived.
     fn end(&self) -> Vec<Pid>;
 

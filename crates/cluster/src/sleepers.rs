@@ -1,6 +1,6 @@
 //! Finds threads that sleep with a timeout.
 //!
-//! This distinguishes a program that has given up from one that will retry in half a minute: the latter has a
+//! This distinguishes a program that has finished starting from one that will go on in half a minute: the latter has a
 //! thread that sleeps until then. Linux shows the system call in which a thread waits, with its arguments, to
 //! processes that may trace it (proc_pid_syscall(5)). Other systems do not.
 

@@ -1,7 +1,7 @@
 //! What the clients of a run have in common: values that count up, keys that are replaced after a number of writes, and
 //! what was acknowledged, which the final reads look for.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use parking_lot::{Mutex, MutexGuard};
@@ -34,8 +34,6 @@ pub(crate) struct Shared {
     prefix: Arc<str>,
     /// By key: the values of acknowledged writes, or the offsets of acknowledged messages.
     pub acknowledged: BTreeMap<Arc<str>, Vec<Value>>,
-    /// By key: values that a transaction has read as the last ones there, and had not written itself.
-    pub read: BTreeMap<Arc<str>, BTreeSet<Value>>,
     /// The highest acknowledged offset of each log that nobody has polled that far.
     pub unpolled: BTreeMap<Arc<str>, i64>,
     pub commits: BTreeMap<Arc<str>, Commits>,

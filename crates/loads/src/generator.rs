@@ -142,11 +142,6 @@ pub trait CatchUp: Debug + Send {
         None
     }
 
-    /// What the node shows under each key of which something is missing, if that includes a write that a client had read.
-    fn after_loss(&self) -> Option<BTreeMap<&str, &[Value]>> {
-        None
-    }
-
     /// Makes `key` missing again, as another node shows something else there.
     fn read_again(&mut self, _key: &Arc<str>) {}
 }

@@ -225,7 +225,7 @@ impl Load {
 }
 
 /// Whether a read of an object that does not exist may return it.
-fn is_blank(output: &Value) -> bool {
+pub fn is_blank(output: &Value) -> bool {
     output.is_nil()
         || *output == Value::int(0)
         || output.items().is_some_and(|mut items| items.next().is_none())

@@ -112,19 +112,12 @@ impl Generator for Client {
         Invoke::new(&TRANSACT, &turn.key, Step::list(&self.last))
     }
 
-    fn completed(&mut self, asked: &Invoke, outcome: Outcome, output: &Value) {
+    fn completed(&mut self, asked: &Invoke, outcome: Outcome, _: &Value) {
         // A director has chosen its steps.
         if self.last.is_empty() {
             self.last = asked.op.steps(&asked.input);
         }
-        let reads = Step::all(output).unwrap_or_default().into_iter().filter(|step| !step.writes());
-        let is_own = |value: &Value| self.last.iter().any(|step| step.value == *value);
-        let newest = |read: Step| Some((read.values().into_iter().rfind(|it| !is_own(it))?, read.key));
-        let read: Vec<_> = reads.filter(|_| outcome == Outcome::Ok).filter_map(newest).collect();
         let mut shared = self.common.lock();
-        for (value, key) in read {
-            shared.read.entry(key).or_default().insert(value);
-        }
         for step in self.last.drain(..).filter(|step| outcome == Outcome::Ok && step.writes()) {
             shared.acknowledged.entry(step.key).or_default().push(step.value);
         }
@@ -137,7 +130,6 @@ struct Reader {
     style: Style,
     steps: usize,
     acknowledged: BTreeMap<Arc<str>, Vec<Value>>,
-    common: Arc<Common>,
     unseen: BTreeSet<Arc<str>>,
     shown: BTreeMap<Arc<str>, Vec<Value>>,
 }
@@ -150,7 +142,6 @@ impl Reader {
             steps: settings.inputs.steps as usize,
             unseen: acknowledged.keys().cloned().collect(),
             acknowledged,
-            common: Arc::clone(&settings.common),
             shown: BTreeMap::new(),
         }
     }
@@ -186,21 +177,6 @@ impl CatchUp for Reader {
 
     fn shown(&self) -> Option<&BTreeMap<Arc<str>, Vec<Value>>> {
         Some(&self.shown)
-    }
-
-    fn after_loss(&self) -> Option<BTreeMap<&str, &[Value]>> {
-        let lacking = self.unseen.iter().map(|key| Some((&**key, &self.shown.get(key)?[..])));
-        let lacking: BTreeMap<&str, &[Value]> = lacking.collect::<Option<_>>()?;
-        let shared = self.common.lock();
-        let has_lost = |(key, shown): (&&str, &&[Value])| {
-            let Some((read, written)) = shared.read.get(*key).zip(self.acknowledged.get(*key)) else {
-                return false;
-            };
-            // Another value of a register may have replaced it.
-            (self.style == Style::Append || shown.is_empty())
-                && written.iter().any(|value| read.contains(value) && !shown.contains(value))
-        };
-        lacking.iter().any(has_lost).then_some(lacking)
     }
 
     fn read_again(&mut self, key: &Arc<str>) {
@@ -249,30 +225,6 @@ mod tests {
         let turn =
             |number| Turn { more_keys: more_keys.clone(), ..Turn::new(&TRANSACT, "k1".into(), number) };
         (1..=200).map(|number| Step::all(&client.next(turn(number)).input).unwrap()).collect()
-    }
-
-    #[test]
-    fn a_missing_append_is_a_loss_only_if_another_transaction_had_read_it() {
-        let key: Arc<str> = "k1".into();
-        let append =
-            |value| Step { action: Style::Append.change(), key: key.clone(), value: Value::int(value) };
-        let read = |list: &str| Step { value: Value::Json(list.into()), ..Step::read(&key) };
-        let is_lost = |transactions: &[&[Step]]| {
-            let settings = Settings { style: Style::Append, ..Settings::default() };
-            let mut client = Client::new(&settings);
-            let asked = Invoke::new(&TRANSACT, &key, Value::Nil);
-            for steps in transactions {
-                client.last = steps.to_vec();
-                client.completed(&asked, Outcome::Ok, &Step::list(steps));
-            }
-            let mut reader = Reader::new(&settings);
-            reader.answered(&asked, &Step::list(&[read("[1]")]));
-            assert_eq!(reader.missing(), 1);
-            reader.after_loss().is_some()
-        };
-        assert!(is_lost(&[&[append(1), append(2)], &[read("[1,2]")]]));
-        assert!(!is_lost(&[&[append(1), append(2)], &[read("[1]")]]), "it may wait in a queue");
-        assert!(!is_lost(&[&[append(1), append(2), read("[1,2]")]]), "it was never shown to others");
     }
 
     #[test]

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use super::results::{
     BypassRow, CheckRow, ExitRow, FaultRow, MessagesRow, NodeRow, PhaseRow, Results, SCHEMA, SettleRow,
+    ViolationRow,
 };
 pub use super::run_facts::RunFacts;
 use super::verdict::{self, Basis};
@@ -21,6 +22,7 @@ impl Results {
     pub fn build(run: &Run, checks: Vec<Checked>, facts: RunFacts) -> Self {
         let history = run.history;
         let evidence = evidence::of(run, &checks);
+        let not_promised = checks::unpromised(run, &checks);
         let mut checks: Vec<CheckRow> = checks.into_iter().map(|checked| check_row(run, checked)).collect();
         let starved = starved(history);
         let suspension = verdict::suspension(run.suspended_ms());
@@ -60,6 +62,10 @@ impl Results {
         if run.is_simulated && conclusion.verdict == Verdict::Valid {
             notes.insert(0, super::results::SIMULATED.to_owned());
         }
+        let restarted_ms = run.ending.and_then(|ending| ending.restarted_ms);
+        notes.extend(restarted_ms.filter(|_| conclusion.verdict != Verdict::Valid).map(|ms| {
+            format!("at {:.1} s all nodes were killed and started again, as `durability` is required of their disks", ms as f64 / 1e3)
+        }));
         notes.extend(machines::disk_model(run));
         notes.extend(machines::notes(history));
         notes.extend(machines::versions(run).into_iter().chain(machines::members(history)));
@@ -127,9 +133,10 @@ impl Results {
             folder: facts.folder,
             not_understood: facts.not_understood,
             // Nothing works while the harness stands still.
-            downtime: if suspension.is_some() { Vec::new() } else { downtime(run, &unserved) },
+            downtime: if suspension.is_some() { Vec::new() } else { downtime(run) },
             evidence,
             unserved,
+            not_promised,
             failures: facts.failures,
             isolation: facts.isolation,
             versions: facts.versions,
@@ -179,7 +186,10 @@ fn check_row(run: &Run, (name, mode, result): Checked) -> CheckRow {
         true => checks::own::headline(&name, &result, kind),
         false => result.headline(kind, &reporters),
     };
-    let row = |violation: &Violation| make(run, violation, headline(violation.kind));
+    let row = |violation: &Violation| ViolationRow {
+        timeless: built_in.is_some_and(|check| check.is_timeless(run, violation)),
+        ..make(run, violation, headline(violation.kind))
+    };
     let violations = result.violations.iter().map(row).collect();
     let own = run.checkers.iter().find(|checker| checker.name == name).map(|checker| &*checker.about);
     CheckRow {

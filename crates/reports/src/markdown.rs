@@ -56,7 +56,7 @@ fn head(results: &Results) -> String {
         plain(&cell),
         results.seed
     );
-    for why in results.why.iter().chain(&results.downtime) {
+    for why in results.why.iter().chain(&results.downtime).chain(&results.unpromised()) {
         let _ = writeln!(out, "- {}", plain(why));
     }
     if let Some(line) = power::line(results) {

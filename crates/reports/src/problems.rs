@@ -224,6 +224,7 @@ mod tests {
     /// A violation of `kind` under `key` by `node`, proved by `ops`.
     fn found(kind: &str, key: &str, node: &str, ops: &[u64], cause: &str) -> ViolationRow {
         ViolationRow {
+            timeless: false,
             headline: String::new(),
             hint: None,
             assertion: None,

@@ -125,6 +125,9 @@ pub struct Results {
     /// The reasons of its open entries that say that operations were not served.
     #[serde(default)]
     pub unserved: Vec<String>,
+    /// What the run was not held to, in phrases.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub not_promised: Vec<String>,
     /// Sentences about what did not work for a long time, also under faults. They do not affect the verdict.
     #[serde(default)]
     pub downtime: Vec<String>,
@@ -273,6 +276,9 @@ pub struct ViolationRow {
     /// the results of earlier versions.
     #[serde(default)]
     pub headline: String,
+    /// Whether it is a proof however slow the machine was.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub timeless: bool,
     /// The workload's advice for this kind.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub hint: Option<String>,
@@ -724,6 +730,12 @@ fn write_json(path: &Path, data: &impl Serialize) -> io::Result<()> {
 }
 
 impl Results {
+    /// The line that keeps a reader from taking the verdict for more than it is. After a violation there is no need.
+    pub fn unpromised(&self) -> Option<String> {
+        let is_needed = !self.not_promised.is_empty() && self.verdict == Verdict::Valid;
+        is_needed.then(|| format!("Not promised: {}.", self.not_promised.join("; ")))
+    }
+
     /// The check with these measurements.
     pub(super) fn measured(&self, what: Measures) -> Option<&CheckRow> {
         self.checks.iter().find(|check| check.measures() == what)

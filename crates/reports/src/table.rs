@@ -34,7 +34,8 @@ const SHOWN_NOT_UNDERSTOOD: usize = 5;
 const KEPT: f64 = 0.95;
 
 /// Formats the summary, with a final newline: complete if `verbose`, otherwise shortened to fit on a screen.
-/// It ends with what a small terminal must still show: the cause of a violation and the next step, or else the command that repeats the run.
+/// It ends with what a small terminal must still show: the cause of a violation and the next step, or else the command that repeats the run
+/// and what was not promised.
 pub fn render(results: &Results, style: &Style, verbose: bool) -> String {
     let problems = problems::group(&results.checks);
     let key = problems.first().and_then(|problem| violations::known_key(problem.first()));
@@ -529,7 +530,8 @@ fn tail(
                 .as_ref()
                 .filter(|_| has_proof)
                 .map(|it| style.advice("To see the proof in pictures", it));
-            return format!("{verdict}{}{end}", page.unwrap_or_default());
+            let unpromised = results.unpromised().map(|line| style.wrap(&line, 0) + "\n");
+            return format!("{verdict}{}{end}{}", page.unwrap_or_default(), unpromised.unwrap_or_default());
         };
         format!(
             "\n{end}{verdict}{}",
@@ -644,9 +646,5 @@ fn describe_valid(results: &Results) -> String {
     let is_open = |check: &&CheckRow| check.mode == CheckMode::Optional && check.verdict == Verdict::Unknown;
     let open = results.checks.iter().filter(is_open).map(|check| &*check.name);
     let open = named(" (optional, and not decided: ", open, ")");
-    // `crashes` has allowed it.
-    let crashed = results.nodes.iter().filter(|node| node.exits.iter().any(|exit| exit.is_crash()));
-    let after = " ended by itself: a grading counts that as a failure";
-    let crashed = named(", but ", crashed.map(|node| &*node.id), after);
-    format!("{checks}{faults}{reported}{open}{crashed}")
+    format!("{checks}{faults}{reported}{open}")
 }

@@ -53,7 +53,7 @@ pub struct Conclusion {
 /// Why a run is not valid, most important first.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 enum Ground {
-    /// The harness stopped a node because of a limit, the client program or the director made a mistake, or the disk of the results was full.
+    /// The harness stopped a node because of a limit that no check judges, the client program or the director made a mistake, or the disk of the results was full.
     /// A system need not survive these, and what follows from them cannot be told from its own errors.
     Disturbed,
     /// A node broke Maelstrom's protocol during the load. That holds whatever else went wrong.
@@ -137,7 +137,13 @@ impl<'r> Basis<'r> {
 
     fn grounds(&self) -> Vec<(Ground, String)> {
         let Basis { checks, faults, .. } = *self;
-        let failures = self.failures.iter().map(|failure| (Ground::of(failure), failure.what.clone()));
+        let is_judged = |failure: &&Failure| {
+            let mut found = checks.iter().filter(|check| check.refutes()).flat_map(|check| &check.violations);
+            failure.limit.is_some()
+                && found.any(|it| it.kind == "out-of-memory" && it.nodes.iter().eq(&failure.node))
+        };
+        let failures = self.failures.iter().filter(|failure| !is_judged(failure));
+        let failures = failures.map(|failure| (Ground::of(failure), failure.what.clone()));
         let idle = faults.iter().filter(|fault| !fault.took_effect && !is_aimless(fault));
         let absent = of(checks, CheckMode::ExpectedToFail, Verdict::Valid);
         let violated = violated(checks);

@@ -20,6 +20,7 @@ pub fn row(run: &Run, violation: &Violation, headline: String) -> ViolationRow {
     let mut row = ViolationRow {
         kind: violation.kind.to_owned(),
         headline,
+        timeless: false,
         hint: of_cause.or(run.hints.get(violation.kind)).cloned(),
         key: violation.key.clone(),
         assertion: None,

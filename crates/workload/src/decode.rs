@@ -114,6 +114,9 @@ pub(super) const KEYS: &[Key] = &[
         "variables with a list of values each: the workload runs once per combination",
         sections::matrix::schema,
     ),
+    key("promises", "which nodes may stop themselves, and who serves what under which faults", || {
+        table_schema(sections::promises::KEYS, &[])
+    }),
     key(
         "settle",
         "how long the run waits for the replicas to agree, and for nodes to serve, once the load has ended and all faults are healed",
@@ -346,7 +349,7 @@ fn decode_all(root: &Table, path: &Path, overrides: &Overrides, sink: &Sink<'_>)
     };
     let seed = overrides.seed.or(file_seed).unwrap_or_else(drawn_seed);
     let mut faults = Vec::new();
-    let mut warnings = Vec::new();
+    let (mut warnings, mut drawn_kinds) = (Vec::new(), Vec::new());
     let planned = top.field("fault").map(|field| schedule::decode(&field, roster.as_ref(), duration));
     let chaos = top.field("chaos").and_then(|field| chaos::decode(&field, roster.as_ref(), duration));
     if let (Some(nodes), Some(duration)) = (&roster, duration) {
@@ -354,7 +357,13 @@ fn decode_all(root: &Table, path: &Path, overrides: &Overrides, sink: &Sink<'_>)
         // Before `[chaos]` is expanded, whose faults may overlap.
         warnings = schedule::overlaps(&faults);
         if let Some(chaos) = chaos {
-            chaos.expand(nodes, duration, seed, &mut faults);
+            drawn_kinds = chaos.kinds();
+            let left_out = chaos.expand(nodes, duration, seed, &mut faults).into_iter();
+            warnings.extend(left_out.map(|kind| {
+                format!(
+                    "[chaos] finds no room for a `{kind}`; a longer load or a shorter `every` gives it some"
+                )
+            }));
         }
     }
     if let (Some(field), Some(nodes), None) = (top.field("fault"), &roster, &command)
@@ -384,6 +393,15 @@ fn decode_all(root: &Table, path: &Path, overrides: &Overrides, sink: &Sink<'_>)
         axes.retain(|axis| overrides.cell.iter().all(|(name, _)| *name != axis.name));
     }
     let settle = section(&top, "settle", sections::SETTLE, "").and_then(|section| sections::settle(&section));
+    let promised =
+        top.field("promises").zip(roster.as_ref().zip(load.as_ref())).and_then(|(field, (roster, load))| {
+            sections::promises::promises(
+                &field.section("[promises]", sections::promises::KEYS)?,
+                roster,
+                load,
+            )
+        });
+    let (promises, may_restart) = promised.unwrap_or((Default::default(), true));
     let declared = top.field("checkers").zip(vars.as_ref());
     let checkers = declared.map(|(field, vars)| sections::checkers::checkers(&field, vars, workload_dir));
     let declared = top.field("director").zip(vars.as_ref());
@@ -462,6 +480,9 @@ fn decode_all(root: &Table, path: &Path, overrides: &Overrides, sink: &Sink<'_>)
         faults,
         requests: requests?,
         settle: settle?,
+        promises,
+        may_restart,
+        drawn_kinds,
         checks: checks?,
         checkers: checkers.unwrap_or_default(),
         director,

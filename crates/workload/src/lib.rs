@@ -21,6 +21,7 @@ use cluster::sandbox::Limits;
 use config::Problems;
 use config::units::show_duration;
 use histories::history::checker::Checker;
+use histories::history::promises::Promises;
 use histories::history::routed::Goals;
 use histories::history::{Durability, Harm, Maintenance, Tie};
 use network::machine::Wiring;
@@ -182,9 +183,14 @@ impl Workload {
     fn imply_checks(&mut self) {
         let own = self.checkers.iter().map(|checker| (&*checker.name, CheckMode::Required));
         let offer = self.offer();
+        // Who names `served` and declares nothing else has said how much service there has to be.
+        let has_served = self.checks.iter().any(|(name, _)| name == checks::SERVED.name)
+            && self.promises.serves.is_empty()
+            && self.promises.may_fail == 0.0;
         let always = checks::CHECKS
             .iter()
-            .filter(|check| check.is_of_every_run && offer.obstacle(check.requires).is_none());
+            .filter(|check| check.is_of_every_run && offer.obstacle(check.requires).is_none())
+            .filter(|check| !has_served || check.name != checks::SERVICE.name);
         let searched = self.layout().specs().any(|spec| !spec.forbid_in_log.is_empty());
         let of_logs = searched.then_some((checks::FORBIDDEN_LINES.name, CheckMode::Required));
         for (implied, mode) in own.chain(always.map(|check| (check.name, CheckMode::Optional))).chain(of_logs)
@@ -266,6 +272,12 @@ pub struct Workload {
     pub requests: Vec<ScheduledRequest>,
     /// `[settle]`
     pub settle: Settle,
+    /// `[promises]`. [`Self::promised`] has all of them.
+    pub promises: Promises,
+    /// `promises.restart`
+    pub may_restart: bool,
+    /// The kinds of fault that `[chaos]` was given.
+    pub drawn_kinds: Vec<&'static str>,
     /// `[checks]`, in the file's order.
     pub checks: Vec<(String, CheckMode)>,
     /// `[checkers]`

@@ -91,6 +91,7 @@ pub(super) fn show_recorded(checkers: &[Checker], rows: &[CheckRow], checked: &m
 
 fn recorded(row: &CheckRow) -> CheckResult {
     let violation = |row: &ViolationRow| Violation {
+        premises: Vec::new(),
         kind: interned(&row.kind),
         key: row.key.clone(),
         nodes: row.nodes.clone(),

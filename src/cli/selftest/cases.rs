@@ -96,6 +96,7 @@ pub const PROMISES_TOO_MUCH: &str = "promises-too-much";
 /// The built-in workloads that the self-test runs.
 pub const SHIPPED: &[&str] = &[
     "outage.toml",
+    "outage-disk.toml",
     "delay.toml",
     "concurrent.toml",
     "partition.toml",
@@ -305,6 +306,7 @@ const BUGS: &[Case] = &[
     finds("fire-and-forget", "partition.toml", &[DIVERGED]),
     finds("no-catch-up", "outage.toml", &[DIVERGED]),
     finds("forgets-on-crash", "restart.toml", &[("durability", &["lost-acknowledged", "forgotten"])]),
+    finds("forgets-on-crash", "outage-disk.toml", &[("durability", &["lost-acknowledged", "forgotten"])]),
     finds("clock-reset", "restart.toml", CLOCK_BEHIND),
     finds("no-fsync", "power-loss.toml", UNSYNCED),
     finds("ack-before-fsync", "power-loss.toml", UNSYNCED),

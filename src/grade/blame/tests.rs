@@ -36,6 +36,7 @@ fn item() -> RubricItem {
 fn check(name: &str, verdict: &str) -> Json {
     let violations = match verdict {
         "invalid" => json!([{"kind": "diverged", "nodes": ["B"], "story": "B holds 3.", "cause": "Lost.",
+                             "timeless": name == "read-your-writes",
                              "ops": [1], "faults": ["kill B 3.0–7.0 s"],
                              "proof": [{"op": 1, "process": 0, "node": "B", "f": "read", "key": "k", "value": 3, "version": null,
                                         "outcome": "ok", "invoked_ms": 1.0, "returned_ms": 2.0}]}]),

@@ -99,9 +99,7 @@ impl Director {
             stage.shared.machines.all_logs().for_each(|logs| logs.poll());
             if Instant::now() >= until {
                 let limit = show_duration(limit);
-                outcome.notes.push(format!(
-                    "the director had not finished {limit} after the heal, and was ended (`after-heal`)"
-                ));
+                stage.shared.recorder.cut_short(&format!("the director's `after-heal` of {limit}"));
                 break;
             }
         }

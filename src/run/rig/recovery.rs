@@ -7,7 +7,7 @@ use tracer::{Counts, Loss};
 
 use super::first_life::PAUSE;
 use super::{Lived, Rig, Start, record_fault};
-use crate::run::settle::LastLook;
+use crate::run::settle::{Depth, LastLook};
 use clients::load::{self, Plan};
 use histories::history::machine::MachineEvidence;
 use histories::history::nemesis::{Edge, Event, Exit};
@@ -79,12 +79,13 @@ impl Rig<'_> {
             plan,
             subscribers: None,
             runtime,
-            is_thorough: false,
+            depth: Depth::Once,
             cut_short,
         };
         if sequel == Sequel::Nothing || look.perform(healed) {
             self.phase(Phase::Done);
         }
+        shared.machines.record_reads(&node, &shared.recorder);
         let (has_written, has_ended) = match sequel {
             Sequel::Nothing | Sequel::Reads => (false, false),
             Sequel::Write => (
@@ -122,7 +123,9 @@ impl Rig<'_> {
         }
         if let Some((loss, counts)) = loss {
             let seen = shared.machines.evidence(node, loss, counts, shared.targets.written(), epoch);
-            shared.recorder.machine(&MachineEvidence { of_fault: id, node: node.to_owned(), seen });
+            shared
+                .machines
+                .record(&MachineEvidence { of_fault: id, node: node.to_owned(), seen }, &shared.recorder);
         }
         record_fault(shared, f, id, Edge::End, &label);
     }

@@ -8,8 +8,10 @@ use super::timer::Observation;
 use super::wait::SettleWait;
 use clients::client::Answer;
 use histories::history::model::Settled;
+use histories::history::promises::Servers;
 use histories::history::{Outcome, Value};
-use loads::{Invoke, Load};
+use loads::Invoke;
+use workload::Workload;
 
 /// The shortest pause between two rounds, each of which asks for every key.
 const POLL: Duration = Duration::from_millis(250);
@@ -18,10 +20,10 @@ const POLL: Duration = Duration::from_millis(250);
 /// not enough: all nodes may still lack what they have acknowledged.
 pub(super) async fn settle(
     waiting: &SettleWait<'_, impl Fn() -> bool>,
-    load: &Load,
+    workload: &Workload,
     finals: &[Invoke],
 ) -> Option<Settled> {
-    let targets = &waiting.shared.targets;
+    let (targets, load, promises) = (&waiting.shared.targets, workload.load.kind, workload.promised());
     let mut probers = waiting.probers();
     probers.truncate(targets.separate_nodes());
     let nodes = probers.len();
@@ -41,9 +43,8 @@ pub(super) async fn settle(
                 let is_ok = |answer: &&Answer| answer.outcome == Outcome::Ok;
                 let shown: Vec<Vec<Value>> =
                     answers.iter().filter(is_ok).map(|answer| (load.parts)(&answer.value)).collect();
-                // Where only the leader answers, the others name it.
-                let refer = answers.iter().filter(|answer| !answer.hints.is_empty() && !shown.is_empty());
-                let silent = nodes.saturating_sub(shown.len() + refer.count());
+                let owing = if promises.servers(invoke.op.name) == Servers::Each { nodes } else { 1 };
+                let silent = owing.saturating_sub(shown.len());
                 look.silent = look.silent.max(silent as u64);
                 look.add_to_digest(shown.first());
                 let mut missing = 0;

@@ -48,11 +48,8 @@ pub(super) async fn settle(
                 }
             }
             let silent = answered.iter().filter(|answered| !**answered).count() as u64;
-            let mut losses = readers.iter().map(|reader| reader.reads.after_loss());
-            let first = losses.next().flatten();
             let mut look = Observation {
                 silent,
-                awaits_no_retry: silent == 0 && first.is_some() && losses.all(|other| other == first),
                 missing: readers.iter().map(|reader| reader.reads.missing()).sum(),
                 passed_on: readers.iter().map(|reader| reader.parts).sum(),
                 ..Observation::default()

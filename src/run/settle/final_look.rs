@@ -81,9 +81,6 @@ mod tests {
         fn cpu_waits(&self) -> CpuWaits {
             CpuWaits::of_thread(1, Duration::from_secs_f64(self.0))
         }
-        fn wake_within(&self) -> Option<Duration> {
-            None
-        }
         fn bypass_count(&self) -> u64 {
             0
         }

@@ -16,11 +16,11 @@ mod watchers;
 use std::sync::Arc;
 
 pub(super) use self::deliveries::delivered;
-pub(super) use self::last_look::LastLook;
+pub(super) use self::last_look::{Depth, LastLook};
 pub(super) use self::values::written_keys;
 use self::wait::{POLL, SettleWait};
 use checks::Need;
-use clients::load::{Plan, Subscribers};
+use clients::load::{Plan, Shown, Subscribers};
 use histories::history::model::Settled;
 use loads::Replica;
 use workload::Workload;
@@ -31,6 +31,7 @@ async fn settle(
     workload: &Workload,
     plan: &Arc<Plan>,
     subscribers: Option<&Subscribers>,
+    states: &mut Vec<Shown>,
 ) -> Option<Settled> {
     let shared = waiting.shared;
     let finals = || plan.final_ops(&written_keys(shared, plan));
@@ -40,7 +41,7 @@ async fn settle(
                 workload.checks.iter().any(|(name, _)| workload.check_needs(name, Need::SameReads));
             caught_up::settle(waiting, plan, compares).await
         }
-        Replica::Answers => answers::settle(waiting, workload.load.kind, &finals()).await,
+        Replica::Answers => answers::settle(waiting, workload, &finals()).await,
         Replica::Deliveries => {
             waiting.until(POLL, async |_| delivered(shared, workload.cluster.own_messages)).await
         }
@@ -48,6 +49,8 @@ async fn settle(
         Replica::Logs => {
             logs::settle(waiting, &plan.final_ops(&shared.targets.all_keys(plan.topics())), subscribers).await
         }
-        Replica::Values => values::settle(waiting, &written_keys(shared, plan), &workload.shards()).await,
+        Replica::Values => {
+            values::settle(waiting, &written_keys(shared, plan), &workload.shards(), states).await
+        }
     }
 }

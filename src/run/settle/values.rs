@@ -10,7 +10,7 @@ use super::timer::Observation;
 use super::wait::{POLL, PassedOn, SettleWait};
 use crate::run::context::RunContext;
 use clients::client::Answer;
-use clients::load::{Plan, Prober, WrittenValues};
+use clients::load::{Plan, Prober, Shown, WrittenValues};
 use clients::traffic::FirstMessage;
 use histories::history::Value;
 use histories::history::model::{Held, Settled};
@@ -27,11 +27,13 @@ pub fn written_keys(shared: &RunContext, plan: &Plan) -> Vec<Arc<str>> {
     keys
 }
 
-/// Reads every node's state until all agree, or all of each of the `shards`.
+/// Reads every node's state until all agree, or all of each of the `shards`, and each holds again what `states` has of it. Leaves the
+/// last ones there.
 pub(super) async fn settle(
     waiting: &SettleWait<'_, impl Fn() -> bool>,
     keys: &[Arc<str>],
     shards: &[Vec<String>],
+    states: &mut Vec<Shown>,
 ) -> Option<Settled> {
     let mut probers = waiting.probers();
     // Only links show whether nodes ask each other.
@@ -71,6 +73,10 @@ pub(super) async fn settle(
                 passed_on: passed_on.count,
                 ..Observation::default()
             };
+            for (now, before) in held.iter().zip(&*states) {
+                let pair = [*now, before.as_deref()];
+                look.missing += differing(&pair, &shown_keys(&pair, is_used));
+            }
             if look.missing == 0 {
                 // Without versions, which some stores raise with each read.
                 let values = held.iter().copied().flatten().flatten().map(|(key, held)| (key, &held.value));
@@ -81,6 +87,7 @@ pub(super) async fn settle(
             look
         })
         .await;
+    *states = last.iter().map(|answer| answer.snapshot.clone()).collect();
     // A shard is meant to show only a part.
     if settled.is_some() && shards.is_empty() && show_a_part(&mut probers, keys, &last).await {
         let held: Vec<_> = last.iter().map(|answer| answer.snapshot.as_deref()).collect();

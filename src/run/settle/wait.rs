@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 
 use super::final_look::FinalLook;
 use super::streak::{Round, Streak};
-use super::timer::{LONGEST_RETRY, Observation, Processes, SettleTimer};
+use super::timer::{Observation, Processes, SettleTimer};
 use crate::run::context::RunContext;
 use clients::load::Prober;
 use cluster::CpuWaits;
@@ -181,10 +181,6 @@ impl Processes for Nodes<'_> {
 
     fn harness_waits(&self) -> CpuWaits {
         self.shared.cluster.cpu_waits(None)
-    }
-
-    fn wake_within(&self) -> Option<Duration> {
-        self.nodes.iter().filter_map(|node| self.shared.cluster.longest_sleep(node, LONGEST_RETRY)).max()
     }
 
     fn unread_talk(&self) -> u64 {

@@ -106,6 +106,7 @@ fn results(history: &History, measured: &[&str], proof: &[usize]) -> Results {
         .collect();
     if !proof.is_empty() {
         let found = Violation {
+            premises: Vec::new(),
             kind: "stale-read",
             key: Some("k3".into()),
             nodes: vec!["B".into()],

@@ -4,7 +4,7 @@ use super::Cause;
 use crate::findings::gone::shows;
 use crate::findings::text::at;
 use crate::{Run, Violation};
-use histories::history::machine::{LostBytes, Seen};
+use histories::history::machine::{LostBytes, MachineEvidence, Seen};
 use histories::history::sent::word_of;
 use histories::history::{Fault, History, Op, Value};
 
@@ -19,7 +19,8 @@ struct Unsynced<'h> {
 }
 
 /// Holds if the proof has a write that was acknowledged after the last sync of a file and before a power loss, whose value
-/// was in what that file lost, and that nobody showed between the power loss and the end of the proof.
+/// was in what that file lost, and that nobody showed between the power loss and the end of the proof. The node must have read that file
+/// again, as it may be a log for people.
 ///
 /// A change of a name that was undone is no cause: nothing shows that the write depended on it, and it may be that of a pid file.
 pub fn explain(run: &Run, violation: &Violation) -> Cause {
@@ -70,7 +71,13 @@ fn unsynced<'h>(run: &Run<'h>, write: &'h Op) -> Vec<Unsynced<'h>> {
             None => loss.target.len() == history.contract.nodes.len(),
         };
         let has_it = |file: &&LostBytes| {
-            file.synced_ns.is_none_or(|ns| ns < write.end_ns()) && file.values.contains(&word)
+            let is_read = |other: &MachineEvidence| {
+                other.node == evidence.node
+                    && matches!(&other.seen, Seen::ReadBack { path } if *path == file.path)
+            };
+            file.synced_ns.is_none_or(|ns| ns < write.end_ns())
+                && file.values.contains(&word)
+                && (!run.has_promises || run.machines.iter().any(is_read))
         };
         if let Some(file) = files.iter().find(has_it).filter(|_| is_responsible) {
             found.push(Unsynced { write, value: value.clone(), node: &evidence.node, file, loss });

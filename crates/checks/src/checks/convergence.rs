@@ -9,10 +9,12 @@
 //! **Soundness.** Compares the last snapshot of each node, only if the settle phase was over, and only for keys not
 //! written during it. If a write or delete of unknown outcome took effect *during* the settle phase its key is
 //! undecided, because the nodes had less time. A missing key equals a key without a value: deletes may leave either.
-//! All replicas must agree even on lost writes. If a killed node may lose its state, a write that it replicated to some
+//! All replicas must agree even on lost writes. With `may-diverge`, a write that a node lost after it had replicated it to some
 //! nodes only is counted as excused ([`Finals::may_be_unreplicated`]). A node whose last polls failed but which is
 //! alive is not compared: slowness is no violation. Nothing is compared if the run stopped waiting while states still
 //! changed; exceeding a promised time is a separate violation.
+
+use std::collections::BTreeMap;
 
 use crate::causes::Cause;
 use crate::causes::clock::{no_clock_advances, why_versions_equal};
@@ -25,6 +27,7 @@ use crate::causes::ties::{Ties, holds_tied, keeps_loser, why_tie_differs};
 use crate::checks::lww::lost_everywhere;
 use crate::counts;
 use crate::facts::finals::{Finals, asked_of};
+use crate::facts::followers::refers;
 use crate::facts::phantom::{self, Phantom};
 use crate::facts::stamp::Stamp;
 use crate::facts::{Facts, KeyId, NodeId, ObservationId, Shown, Witness, WriteId};
@@ -32,6 +35,7 @@ use crate::findings::text::{at, ended, list};
 use crate::findings::{Finding, Findings};
 use crate::{Check, DetectedMistake, Measures, Need, Run, Violation};
 use histories::history::model::Agreement;
+use histories::history::promises::Servers;
 use histories::history::{Fault, History, Op, Phase, Value};
 
 enum ConvergenceViolation {
@@ -39,6 +43,8 @@ enum ConvergenceViolation {
     Phantom(ObservationId, Phantom, KeyId),
     NoAnswer(NodeId),
     Late(LateAgreement),
+    /// A final read, and the state of its node that it contradicts.
+    Unread(ObservationId, ObservationId),
 }
 
 /// The nodes took longer to agree than they promise, whether or not they agreed in the end.
@@ -105,6 +111,7 @@ pub static CONVERGENCE: Check = Check {
             findings.add(facts, ConvergenceViolation::NoAnswer(*node));
         }
         let excused = alike.iter().map(|nodes| compare_finals(facts, finals, nodes, &mut findings)).sum();
+        contradicting_reads(run, finals).for_each(|unread| findings.add(facts, unread));
         let held = |key: &KeyId| finals.nodes.iter().any(|(node, _)| finals.held(*node, *key).is_some());
         let keys = facts.keys.all().filter(held).count() as u64;
         let replicas = finals.nodes.len() as u64;
@@ -201,6 +208,28 @@ pub static CONVERGENCE: Check = Check {
     ..Check::DEFAULT
 };
 
+/// The last reads that lack a write on which the replicas have agreed. Each was repeated for as long as replicas may differ.
+fn contradicting_reads(run: &Run, finals: &Finals) -> impl Iterator<Item = ConvergenceViolation> {
+    let facts = run.facts();
+    let is_due = run.has_promises && run.ending.is_some() && run.history.converged_ms.is_some();
+    let reads = (0..).zip(&facts.observations).filter(|(_, read)| is_due && read.op.snapshot.is_none());
+    let late = reads.filter(|(_, read)| read.asked_ns() > finals.shown_ns(read.node));
+    let last: BTreeMap<_, ObservationId> =
+        late.map(|(id, read)| ((read.node, read.key, &read.op.f), id)).collect();
+    let contradicts = |id: ObservationId| {
+        let read = facts.observation(id);
+        let held =
+            finals.held(read.node, read.key).filter(|held| facts.observation(*held).writer.is_some())?;
+        // A change of unknown outcome may have arrived since.
+        let is_older = match read.writer {
+            Some(write) => facts.write(write).acked() && read.value != facts.observation(held).value,
+            None => read.is_nil() && !facts.deletes.has_unknown_outcome(read.key),
+        };
+        (is_older && !undecided(facts, finals, read.key)).then_some(ConvergenceViolation::Unread(id, held))
+    };
+    Vec::from_iter(last.into_values().filter_map(contradicts)).into_iter()
+}
+
 /// If nodes exceeded a promised settle time. Nodes that never agreed are reported per key instead.
 fn late(run: &Run) -> Option<LateAgreement> {
     let history = run.history;
@@ -237,8 +266,8 @@ fn may_have_diverged<'h>(run: &Run<'h>, finals: &Finals<'h>) -> Option<&'h str> 
     };
     let differs = |own: &'h Op| !finals.nodes.iter().any(|(_, other)| values(own).eq(values(other)));
     let is_explained = |op: &Op| {
-        run.is_routed(op)
-            || run.roles().suit_a_follower(op, false)
+        run.promises.servers(&op.f) != Servers::Each
+            || refers(op)
             || run.history.faults.iter().any(|fault| fault.overlaps(op.invoked_ns, op.end_ns()))
     };
     let may_follow = |node: &&str| asked_of(run.history, node).all(is_explained);
@@ -382,15 +411,16 @@ fn same(facts: &Facts, left: Option<ObservationId>, right: Option<ObservationId>
 impl Finding for ConvergenceViolation {
     fn kind(&self) -> &'static str {
         match self {
-            Self::Diverged(_) => "diverged",
+            Self::Diverged(_) | Self::Unread(..) => "diverged",
             Self::Phantom(_, phantom, _) => phantom.kind(),
             Self::NoAnswer(_) => "no-answer",
             Self::Late(_) => "late",
         }
     }
 
-    fn key(&self, _: &Facts) -> Option<KeyId> {
+    fn key(&self, facts: &Facts) -> Option<KeyId> {
         match self {
+            Self::Unread(read, _) => Some(facts.observation(*read).key),
             Self::Diverged(Diverged { key, .. }) | Self::Phantom(_, _, key) => Some(*key),
             Self::NoAnswer(_) | Self::Late(_) => None,
         }
@@ -408,7 +438,7 @@ impl Finding for ConvergenceViolation {
             Self::NoAnswer(_) => 1 << 40,
             Self::Phantom(..) => 1 << 30,
             Self::Diverged(diverged) => diverged.groups.len() as u64,
-            Self::Late(_) => 1,
+            Self::Late(_) | Self::Unread(..) => 1,
         }
     }
 
@@ -424,6 +454,19 @@ impl Finding for ConvergenceViolation {
                 faults: phantom.faults(facts, *id),
                 ..Violation::new(kind, phantom.story(facts, *id))
             },
+            Self::Unread(read, held) => {
+                let story = format!(
+                    "{}. But its clients do not get that: {}.",
+                    facts.describe_observation(*held),
+                    facts.describe_observation(*read)
+                );
+                Violation {
+                    key,
+                    nodes: vec![facts.node_name(facts.observation(*read).node).into()],
+                    ops: facts.proof(&[*held, *read].map(Witness::Observation)),
+                    ..Violation::new(kind, story)
+                }
+            }
             Self::NoAnswer(node) => no_answer(facts, *node),
             Self::Late(late) => late.to_violation(facts),
         }

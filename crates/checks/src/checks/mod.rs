@@ -5,7 +5,7 @@ pub mod assertions;
 mod availability;
 mod convergence;
 mod crashes;
-mod durability;
+pub(crate) mod durability;
 pub(crate) mod echo;
 mod elections;
 mod forbidden_lines;
@@ -21,7 +21,7 @@ mod quorum;
 mod read_your_writes;
 mod recovery;
 mod replies;
-mod served;
+mod service;
 mod staleness;
 pub mod total_order;
 mod transactions;
@@ -30,6 +30,7 @@ mod writes_follow_reads;
 
 pub use forbidden_lines::FORBIDDEN_LINES;
 pub use recovery::RECOVERY;
+pub use service::{SERVED, SERVICE};
 pub use watch::{Owed, WATCH, watchers_owed};
 
 use std::sync::LazyLock;
@@ -55,9 +56,10 @@ static OF_RUNS: &[&Check] = &[
     &monotonic_copies::MONOTONIC_COPIES,
     &staleness::STALENESS,
     &availability::AVAILABILITY,
-    &served::SERVED,
-    &served::ALWAYS_SERVED,
-    &served::LOCAL_WRITES,
+    &service::SERVICE,
+    &service::SERVED,
+    &service::ALWAYS_SERVED,
+    &service::LOCAL_WRITES,
     &recovery::RECOVERY,
     &crashes::CRASHES,
     &forbidden_lines::FORBIDDEN_LINES,
@@ -69,7 +71,7 @@ static OF_RUNS: &[&Check] = &[
     &total_order::FIFO_ORDER,
     &total_order::ANY_ORDER,
     &log::LOG,
-    &log::MAJORITY_WRITES,
+    &service::MAJORITY_WRITES,
     &kafka::KAFKA,
     &kafka::LISTED_OFFSETS,
     &kafka::COMMITTED_OFFSETS,

@@ -1,25 +1,10 @@
 //! What several kinds of entry ask of a run.
 
 use std::collections::BTreeMap;
-use std::sync::Arc;
 
 use crate::causes::logged;
-use crate::{CheckMode, Run};
+use crate::{Check, CheckMode, Checked, Run, Verdict, find_beside, own};
 use histories::history::Op;
-
-/// The mode of `served`. A workload that names this check says by it how much service it demands.
-pub(super) fn demanded(run: &Run) -> Option<CheckMode> {
-    CheckMode::from_name(run.history.asked.get("served")?)
-}
-
-/// The keys that `op` is about, also in the steps of a transaction. `None` stands for all that a node holds.
-pub(super) fn keys(run: &Run, op: &Op, only_changed: bool) -> Vec<Option<Arc<str>>> {
-    let steps = run.load.spec(&op.f).steps(op.input());
-    if steps.is_empty() && (!only_changed || run.load.is_change(op)) {
-        return vec![op.key.clone()];
-    }
-    steps.into_iter().filter(|it| it.writes() || !only_changed).map(|it| Some(it.key)).collect()
-}
 
 /// The commonest error of the `failed` operations, and what their nodes logged meanwhile, in parentheses after a space.
 pub(super) fn errors(run: &Run, failed: &[&Op]) -> String {
@@ -30,4 +15,14 @@ pub(super) fn errors(run: &Run, failed: &[&Op]) -> String {
     let commonest = counts.into_iter().max_by_key(|(_, count)| *count).map(|(error, _)| error.to_owned());
     let told: Vec<String> = commonest.into_iter().chain(logged::refusal_error(run.history, failed)).collect();
     if told.is_empty() { String::new() } else { format!(" ({})", told.join("; ")) }
+}
+
+/// The checks on which the verdict rests, or would if they were not `unknown`.
+pub(super) fn counting(run: &Run, checked: &[Checked], with_unknown: bool) -> Vec<Check> {
+    let counts = |(_, mode, result): &&Checked| {
+        *mode != CheckMode::Reported && (with_unknown || result.verdict != Verdict::Unknown)
+    };
+    let of_program = |name: &str| run.checkers.iter().find(|checker| checker.name == name).map(own::check);
+    let known = |(name, ..): &Checked| find_beside(run.checkers, name).cloned().or_else(|| of_program(name));
+    checked.iter().filter(counts).filter_map(known).collect()
 }

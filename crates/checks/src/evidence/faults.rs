@@ -69,10 +69,33 @@ pub(super) fn entries(run: &Run) -> Vec<Entry> {
         let why = "the director began no fault that met the load, although it has `faults`";
         Entry::new(Because::Fault, "a fault of the director meets the load", seen.ok_or(why.to_owned()))
     });
-    histories::sorted(faults.iter().map(|(fault, _)| &*fault.f))
+    let planned = |f: &str| {
+        let tried = faults.iter().find(|(fault, _)| &*fault.f == f).map(|it| it.0);
+        let why = match tried.map(|fault| &fault.evidence.why_not) {
+            None => "none began; it needs a longer load, or a director that gets to it".to_owned(),
+            Some(why) => {
+                format!("none met the load{}", why.as_ref().map(|why| format!(": {why}")).unwrap_or_default())
+            }
+        };
+        let open = Err(format!("the workload has planned faults `{f}`, but {why}"));
+        run.planned
+            .iter()
+            .any(|own| own == f)
+            .then(|| Entry::new(Because::Fault, format!("`{f}` meets the load"), open))
+    };
+    let unfinished = run.cut_short.filter(|_| run.has_promises && run.ending.is_some()).map(|by| {
+        Entry::new(
+            Because::Fault,
+            "the load comes to its end",
+            Err(format!("{by} ended the load before all that was planned had happened")),
+        )
+    });
+    let kinds = faults.iter().map(|(fault, _)| &*fault.f).chain(run.planned.iter().map(String::as_str));
+    histories::sorted(kinds)
         .into_iter()
-        .filter_map(entry)
+        .filter_map(|f| entry(f).or_else(|| planned(f)))
         .chain(directed)
+        .chain(unfinished)
         .collect()
 }
 

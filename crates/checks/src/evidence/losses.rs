@@ -1,26 +1,55 @@
 //! After the last fault that can destroy data, a check must see a read of what was acknowledged before it.
 
-use super::common::keys;
+use super::common::counting;
 use super::sights::informs;
 use super::{Because, Entry};
+use crate::checks::durability::DURABILITY;
 use crate::findings::text::at;
 use crate::offer::Capability;
-use crate::{Check, Need, Run, Sight};
+use crate::promises::finals::keys;
+use crate::{Check, Checked, DecodedHistory, DetectedMistake, Need, Run, Sight, premises};
 use histories::history::checker::Role;
 use histories::history::hash::FastMap;
 use histories::history::{Fault, Harm, Impact, Maintenance, Op};
 use loads::{Action, Replica};
 
+/// Whether a check on which the verdict rests would find a loss.
+pub(crate) fn looks_for_losses(run: &Run, checked: &[Checked]) -> bool {
+    counting(run, checked, false).iter().any(|check| finds_losses(run, check))
+}
+
+/// Replicas that have all lost a write agree, and keep each guarantee of a session that has not seen it.
+fn finds_losses(run: &Run, check: &Check) -> bool {
+    let is_of_store = check.plain.is_none()
+        && check.loads == [&loads::REGISTER]
+        && run.checkers.iter().all(|own| own.name != check.name);
+    let notices = |mistake| check.notices.contains(&mistake);
+    check.must_see.contains(&Sight::AnswerAfterFault)
+        && (!is_of_store || notices(DetectedMistake::LostWrites) || notices(DetectedMistake::DroppedWrites))
+}
+
 /// `decided`: the checks on which the verdict rests. `None`: they promise nothing of data, or there was none to lose.
-pub(super) fn entry(run: &Run, decided: &[&Check]) -> Option<Entry> {
+pub(super) fn entry(run: &Run, decided: &[Check]) -> Option<Entry> {
     // A message that was delivered cannot be asked for again.
     run.ending.filter(|_| run.load.replica != Replica::Deliveries)?;
     let history = run.history;
-    let of_values: Vec<&Check> =
-        decided.iter().copied().filter(|check| check.must_see.contains(&Sight::AnswerAfterFault)).collect();
     let destructive = history.faults.iter().filter(|fault| fault.took_effect && can_destroy(run, fault));
-    let fault = destructive.clone().max_by_key(|fault| fault.ended_ns).filter(|_| !of_values.is_empty())?;
-    let ended_ns = fault.ended_ns?;
+    let fault = destructive.clone().max_by_key(|fault| fault.ended_ns)?;
+    let (ended_ns, what) =
+        (fault.ended_ns?, format!("what was acknowledged before \"{}\" is read after it", fault.label));
+    let of_values: Vec<&Check> = decided.iter().filter(|check| finds_losses(run, check)).collect();
+    if of_values.is_empty() {
+        // Such checks are no evidence against a loss, so they must not earn a verdict for a run that has one.
+        decided.iter().find(|check| check.must_see.contains(&Sight::AnswerAfterFault))?;
+        let found = premises::judge(run, &DURABILITY, DecodedHistory::new(run).of(run).judge(&DURABILITY));
+        let lost = found.violations.into_iter().find(|violation| violation.kind == "lost-acknowledged")?;
+        let why = format!(
+            "a write is lost, which none of the checks looks for. {} The check `durability` judges that, and `durability` in \
+             `[cluster]` says what may be lost",
+            lost.story
+        );
+        return Some(Entry::new(Because::Loss, what, Err(why)));
+    }
 
     let before = history.ops.iter().filter(|op| op.end_ns() < fault.began_ns);
     let changed: FastMap<_, u64> =
@@ -32,14 +61,11 @@ pub(super) fn entry(run: &Run, decided: &[&Check]) -> Option<Entry> {
             key => changed.get(key).or(changed.get(&None)).copied(),
         })
     };
-    let informs = informs(history);
-    let sees = |check: &Check, op: &Op| shows_state(run, check, op) && informs(check, op);
+    let sees = |check: &Check, op: &Op| shows_state(run, check, op) && informs(history, check, op);
     let shown = |op: &Op| {
-        let mut judges = of_values.iter().filter(|check| sees(check, op));
-        // Sessions go on with the keys of their time, and a lock cannot be read while it is held.
-        let is_any_key = |check: &Check| check.across_nodes.is_some() || run.load.last_call.is_some();
-        let change =
-            judges.find_map(|check| change_under(op).or(is_any_key(check).then_some(last_change)))?;
+        // A lock cannot be read while it is held.
+        let change = || change_under(op).or(run.load.last_call.and(Some(last_change)));
+        let change = of_values.iter().any(|check| sees(check, op)).then(change)??;
         Some(vec![change, op.index])
     };
     let later = &history.ops[history.ops.partition_point(|op| op.invoked_ns < ended_ns)..];
@@ -73,16 +99,13 @@ pub(super) fn entry(run: &Run, decided: &[&Check]) -> Option<Entry> {
             )
         })
     });
-    let what = format!("what was acknowledged before \"{}\" is read after it", fault.label);
     Some(Entry::new(Because::Loss, what, seen))
 }
 
 /// Whether some read had to show a value that has lived through one of `edges`, the times at which faults began and ended.
 fn has_outlasted(run: &Run, checks: &[&Check], sees: impl Fn(&Check, &Op) -> bool, edges: &[u64]) -> bool {
     let (history, load) = (run.history, run.load);
-    if load.replica != Replica::Values && !load.has_transactions()
-        || checks.iter().any(|check| check.across_nodes.is_some())
-    {
+    if load.replica != Replica::Values && !load.has_transactions() {
         return true;
     }
     // The times at which each key began to hold something else than before, and not just more.

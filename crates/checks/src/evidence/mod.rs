@@ -4,51 +4,36 @@
 //! and each entry is met by operations of the history or stays open. A run with an open one is `unknown`, never `invalid`.
 //! What a workload does not promise needs no evidence.
 
-mod changes;
 mod common;
 mod ending;
 mod entry;
 mod faults;
 mod losses;
 mod operations;
-mod premises;
+mod requests;
 mod sights;
 mod understood;
 mod versions;
 mod watchers;
 
-pub use self::changes::stalled;
+use self::common::counting;
 pub use self::entry::{Because, Entry};
 pub use self::faults::{Untested, untested};
+pub(crate) use self::losses::looks_for_losses;
 pub(crate) use self::sights::earned;
 pub use self::watchers::shut_out;
-use crate::{Check, CheckMode, Checked, Run, Verdict, find_beside, own};
+use crate::{Checked, Run};
 
 /// All entries of a run, given the results of its checks.
 pub fn of(run: &Run, checked: &[Checked]) -> Vec<Entry> {
-    let programs: Vec<Check> = run.checkers.iter().map(own::check).collect();
-    let counting = checked.iter().filter(|(_, mode, _)| *mode != CheckMode::Reported);
-    let known = |name: &str| {
-        find_beside(run.checkers, name).or_else(|| programs.iter().find(|check| check.name == name))
-    };
-    let counting = counting.filter_map(|(name, _, result)| Some((known(name)?, result.verdict)));
-    let decided: Vec<&Check> = counting
-        .clone()
-        .filter(|(_, verdict)| *verdict != Verdict::Unknown)
-        .map(|(check, _)| check)
-        .collect();
-
-    let mut entries: Vec<Entry> = counting.filter_map(|(check, _)| sights::entry(run, check)).collect();
+    let (counting, decided) = (counting(run, checked, true), counting(run, checked, false));
+    let mut entries: Vec<Entry> = counting.iter().filter_map(|check| sights::entry(run, check)).collect();
     entries.extend(faults::entries(run));
     entries.extend(operations::entries(run));
     entries.extend(versions::entries(run));
     entries.extend(ending::entries(run));
-    // One reason is enough for a system that has stopped.
-    if unserved_in(&entries).is_empty() {
-        entries.extend(changes::entry(run));
-    }
     entries.extend(understood::entry(run));
-    entries.extend(premises::entries(run));
+    entries.extend(requests::entries(run));
     entries.extend(losses::entry(run, &decided));
     entries.extend(watchers::entry(run, &decided));
     entries

@@ -1,10 +1,8 @@
 //! What each check must see ([`Check::must_see`]).
 
-use std::cell::LazyCell;
-
 use super::{Because, Entry};
-use crate::{Check, CheckResult, Run, Sight, Verdict, WhyUnknown, plain};
-use histories::history::hash::FastSet;
+use crate::facts::final_answers;
+use crate::{Capability, Check, CheckResult, Measures, Need, Run, Sight, Verdict, WhyUnknown, plain};
 use histories::history::{History, Op, Phase};
 
 /// `None`: the check judges only processes.
@@ -19,12 +17,33 @@ pub(super) fn entry(run: &Run, check: &Check) -> Option<Entry> {
     Some(Entry::new(Because::Check, format!("`{}` sees {what}", check.name), seen.map(histories::sorted)))
 }
 
-/// Turns a `valid` of `check` into `unknown` while its entry is open.
-pub(crate) fn earned(run: &Run, check: &Check, result: CheckResult) -> CheckResult {
-    match (result.verdict == Verdict::Valid).then(|| entry(run, check)?.open).flatten() {
-        Some(reason) => result.into_unknown(WhyUnknown::Vacuous, reason),
-        None => result,
+/// Turns a `valid` of `check` into `unknown` while its entry is open, and says what the check could not look at.
+pub(crate) fn earned(run: &Run, check: &Check, mut result: CheckResult) -> CheckResult {
+    if result.verdict != Verdict::Valid {
+        return result;
     }
+    // A check of operations takes the last answer for the final state. A timeless one does not wait for anything to arrive.
+    let gap = || match check.timeless {
+        true => final_answers::left_empty(run.history, run.load),
+        false => final_answers::gap(run.history, run.load, run.setup),
+    };
+    let needs_end = check.plain.is_some() && final_answers::are_expected(run.history, run.load);
+    if let Some(reason) = entry(run, check).and_then(|entry| entry.open) {
+        return result.into_unknown(WhyUnknown::Vacuous, reason);
+    } else if let Some(reason) = needs_end.then(gap).flatten() {
+        return CheckResult { verdict: Verdict::Unknown, reason: Some(reason), ..result };
+    }
+    let unseen = if run.backend.has(Capability::Processes) {
+        return result;
+    } else if check.measures == Measures::Agreement {
+        "that each node answers from its own copy was taken from the protocol, and not checked"
+    } else if check.needs.contains(&Need::Status) {
+        "what depends on which nodes could reach each other, such as the time of an election, was not checked"
+    } else {
+        return result;
+    };
+    result.reason = Some(result.reason.map_or(unseen.to_owned(), |own| format!("{own}; {unseen}")));
+    result
 }
 
 impl Sight {
@@ -62,29 +81,21 @@ impl Sight {
 }
 
 fn answer_after(history: &History, check: &Check, ns: u64) -> Option<u64> {
-    let informs = informs(history);
-    let answer = history.ops.iter().find(|op| op.end_ns() > ns && informs(check, op));
+    let answer = history.ops.iter().find(|op| op.end_ns() > ns && informs(history, check, op));
     let delivery = || history.deliveries.iter().find(|delivery| delivery.time_ns > ns);
     let is_of_operations = check.plain.is_some() || check.across_nodes.is_some();
     answer.map(|op| op.index).or_else(|| delivery().filter(|_| !is_of_operations).map(|it| it.index))
 }
 
-/// Returns a test of whether a check learns anything from the answer to an operation.
-pub(super) fn informs(history: &History) -> impl Fn(&Check, &Op) -> bool {
-    let [heal_ns, settle_ns] =
-        [Phase::Heal, Phase::Settle].map(|it| history.phase_began_ns(it).unwrap_or(u64::MAX));
+/// Whether `check` learns anything from the answer to `op`.
+pub(super) fn informs(history: &History, check: &Check, op: &Op) -> bool {
     // The clients that begin after the heal have written nothing, so no session guarantee binds their reads.
-    let of_load = history.ops.iter().take_while(move |op| op.invoked_ns < heal_ns).filter(|op| op.is_load());
-    let sessions = LazyCell::new(|| of_load.map(|op| op.process).collect::<FastSet<_>>());
-    move |check, op| {
-        let is_of_session =
-            || op.invoked_ns < settle_ns && (op.invoked_ns < heal_ns || sessions.contains(&op.process));
-        op.is_ok()
-            && match check.plain.or_else(|| plain::registration(check.across_nodes?.name)) {
-                Some(plain) => {
-                    op.is_load() && plain.is_informed_by(&op.f) && (check.plain.is_some() || is_of_session())
-                }
-                None => op.is_load() || op.snapshot.is_some(),
+    let is_of_session = || history.phase_began_ns(Phase::Settle).is_none_or(|ns| op.invoked_ns < ns);
+    op.is_ok()
+        && match check.plain.or_else(|| plain::registration(check.across_nodes?.name)) {
+            Some(plain) => {
+                op.is_load() && plain.is_informed_by(&op.f) && (check.plain.is_some() || is_of_session())
             }
-    }
+            None => op.is_load() || op.snapshot.is_some(),
+        }
 }

@@ -4,16 +4,18 @@ use std::collections::BTreeMap;
 
 use super::common::errors;
 use super::{Because, Entry};
+use crate::facts::followers::names_another;
 use crate::{Check, Need, Run};
 use histories::history::Op;
 use histories::history::hash::FastMap;
+use histories::history::promises::Servers;
 use loads::Replica;
 use loads::watch::Watch;
 
 /// `decided`: the checks on which the verdict rests.
-pub(super) fn entry(run: &Run, decided: &[&Check]) -> Option<Entry> {
+pub(super) fn entry(run: &Run, decided: &[Check]) -> Option<Entry> {
     run.ending?;
-    let judges_them = |check: &&&Check| {
+    let judges_them = |check: &&Check| {
         check.needs.contains(&Need::Events)
             || crate::find(check.name).is_some_and(|it| it.reads(Replica::Logs))
     };
@@ -50,9 +52,10 @@ pub fn shut_out<'h>(run: &Run<'h>) -> Vec<&'h Op> {
     // Where only the leader takes subscribers, one of them is enough.
     let is_served = |op: &Op| watchers.iter().any(|((key, _), (_, ns))| **key == op.key && *ns == u64::MAX);
     let is_excused = |op: &Op| {
-        op.node
-            .as_ref()
-            .is_some_and(|node| history.may_stay_away(node) || is_served(op) && run.is_left_to_leader(op))
+        op.node.as_ref().is_some_and(|node| {
+            history.may_stay_away(node)
+                || is_served(op) && (names_another(op) || run.promises.servers(&op.f) != Servers::Each)
+        })
     };
     let missed = watchers.values().filter(|(op, until_ns)| changed_ns.get(&op.key) > Some(until_ns));
     missed.map(|(op, _)| *op).filter(|op| !is_excused(op)).collect()

@@ -34,6 +34,7 @@ pub struct Finals<'h> {
     /// By key.
     written: Groups,
     busy: Vec<bool>,
+    may_diverge: bool,
 }
 
 /// A table with a row for each node. Replicas hold nearly all keys, so a hash table would only be larger.
@@ -100,7 +101,7 @@ impl<'h> Finals<'h> {
     ///
     /// An interrupted run has none, however long its settle phase lasted: a run waits while anything changes, so only
     /// its regular end shows that the states are final.
-    pub fn new(facts: &Facts<'h>) -> Result<Self, String> {
+    pub fn new(facts: &Facts<'h>, may_diverge: bool) -> Result<Self, String> {
         let history = facts.history;
         let was_asked =
             |_: &u64| history.settled.is_some() || history.ops.iter().rev().any(|op| &*op.f == "snapshot");
@@ -138,6 +139,7 @@ impl<'h> Finals<'h> {
             had: ByNodeAndKey::new(facts),
             written: Groups::new(facts.keys.all().len(), in_time.map(|(id, write)| (write.key, id))),
             busy: vec![false; facts.keys.all().len()],
+            may_diverge,
         };
         finals.classify_nodes(facts, deadline_ns);
         finals.add_observations(facts);
@@ -324,7 +326,7 @@ impl<'h> Finals<'h> {
         stamped.filter(|id| self.owed(facts, *id)).max_by_key(|id| facts.write(*id).stamp)
     }
 
-    /// Whether `node` may lack `write` because the node that took it ended before it had replicated it to all others.
+    /// With `may-diverge`: whether `node` may lack `write` because the node that took it ended before it had replicated it to all others.
     ///
     /// A node that acknowledges before it replicates has, for a moment, writes that only some peers received. If the
     /// declared durability lets it lose its state in a crash, it also loses track of the missing peers. A node that was
@@ -350,7 +352,8 @@ impl<'h> Finals<'h> {
         };
         let missed = |other: &(NodeId, &Op)| !ended(other.0) && !is_new(other.0) && lacks(other.0);
         let answers_first = facts.history.contract.write_quorum.is_none_or(|quorum| quorum < 2);
-        !facts.is_stored(write)
+        self.may_diverge
+            && !facts.is_stored(write)
             && answers_first
             && (ended(taken.node) || facts.history.abandonments(facts.node_name(taken.node)).next().is_some())
             && lacks(node)

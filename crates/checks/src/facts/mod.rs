@@ -58,7 +58,7 @@ pub mod followers;
 pub mod groups;
 pub mod membership;
 pub mod misread;
-pub mod outages;
+pub(crate) mod outages;
 pub mod own_texts;
 pub mod past_links;
 mod per_key;
@@ -67,13 +67,13 @@ pub mod quorums;
 pub mod reach;
 pub mod recount;
 pub mod refusals;
-pub(crate) mod roles;
 pub mod routed;
 pub mod silence;
 pub mod stamp;
 pub mod swaps;
 mod text;
 pub mod unversioned;
+pub(crate) mod waits;
 
 use std::sync::OnceLock;
 

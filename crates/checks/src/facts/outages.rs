@@ -3,9 +3,6 @@
 use crate::facts::reach::merge;
 use histories::history::{History, Impact, Life, Op, Phase};
 
-/// A system may need this long after a fault to serve again, ns.
-pub const RECOVERS_NS: u64 = 5_000_000_000;
-
 /// Operations of the load: those between the start of the main phase and the heal, except those of the
 /// harness itself. In a history without phases (such as an imported one), all operations.
 pub fn client_ops(history: &History) -> impl Iterator<Item = &Op> {
@@ -70,7 +67,8 @@ impl Outages {
     }
 }
 
-fn down(lives: &[Life]) -> Vec<(u64, u64)> {
+/// When none of these processes of a node was ready, after the first had ended.
+pub fn down(lives: &[Life]) -> Vec<(u64, u64)> {
     let mut spans = Vec::new();
     for (place, life) in lives.iter().enumerate() {
         let Some(ended_ns) = life.ended_ns else { continue };

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use serde_json::{Map, Value as Json};
 
+use crate::premise::Premise;
 use crate::{CheckResult, MAX_VIOLATIONS, Violation};
 use histories::history::hash::{FastMap, FastSet};
 use histories::history::{History, Op, Outcome};
@@ -40,25 +41,27 @@ impl<'h> Proofs<'h> {
         story: impl FnOnce() -> String,
     ) {
         let history = self.history;
-        self.add_with((kind, key), || {
-            let all = || blamed.iter().chain(witnesses);
-            let from_ns = all().map(|op| op.invoked_ns).min().unwrap_or(0);
-            // An operation that timed out shows nothing when it ends.
-            let to_ns = all()
-                .filter(|op| op.outcome != Outcome::Info)
-                .filter_map(|op| op.returned_ns)
-                .max()
-                .unwrap_or(from_ns);
-            Violation {
-                key: key.map(str::to_owned),
-                nodes: histories::sorted(
-                    blamed.iter().filter_map(|op| op.node.as_deref()).map(str::to_owned),
-                ),
-                ops: histories::sorted(all().map(|op| op.index)),
-                faults: history.faults_during(from_ns, to_ns),
-                ..Violation::new(kind, story())
-            }
+        self.add_with((kind, key), || violation(history, (kind, key), (blamed, witnesses), story()));
+    }
+
+    /// The same for one that holds only if its `premises` do.
+    pub fn add_resting_on(
+        &mut self,
+        (kind, key): (&'static str, Option<&str>),
+        blamed: &[&Op],
+        premises: impl FnOnce() -> Vec<Premise>,
+        story: impl FnOnce() -> String,
+    ) {
+        let history = self.history;
+        self.add_with((kind, key), || Violation {
+            premises: premises(),
+            ..violation(history, (kind, key), (blamed, &[]), story())
         });
+    }
+
+    /// For keys that only kept the violations apart, and are none of the load.
+    pub fn forget_keys(&mut self) {
+        self.shown.iter_mut().for_each(|(_, violation)| violation.key = None);
     }
 
     /// The same for a violation that its check makes itself, if it is listed.
@@ -87,7 +90,49 @@ impl<'h> Proofs<'h> {
     }
 }
 
+fn violation(
+    history: &History,
+    (kind, key): (&'static str, Option<&str>),
+    (blamed, witnesses): (&[&Op], &[&Op]),
+    story: String,
+) -> Violation {
+    let all = || blamed.iter().chain(witnesses);
+    let from_ns = all().map(|op| op.invoked_ns).min().unwrap_or(0);
+    // An operation that timed out shows nothing when it ends.
+    let to_ns = all()
+        .filter(|op| op.outcome != Outcome::Info)
+        .filter_map(|op| op.returned_ns)
+        .max()
+        .unwrap_or(from_ns);
+    Violation {
+        key: key.map(str::to_owned),
+        nodes: histories::sorted(blamed.iter().filter_map(|op| op.node.as_deref()).map(str::to_owned)),
+        ops: histories::sorted(all().map(|op| op.index)),
+        faults: history.faults_during(from_ns, to_ns),
+        ..Violation::new(kind, story)
+    }
+}
+
 /// The node of an operation, for a story.
 pub fn node(op: &Op) -> &str {
     op.node.as_deref().filter(|node| !node.is_empty()).unwrap_or("a node")
+}
+
+/// The operations that prove `violation`.
+pub(crate) fn ops<'h>(history: &'h History, violation: &Violation) -> impl Iterator<Item = &'h Op> {
+    violation.ops.iter().filter_map(|index| history.op(*index))
+}
+
+/// For a check that counts replicas and voters. The kind `certain` holds however many there are, and `unserved` is that of a
+/// majority that does not serve.
+pub(crate) fn beside_others(mut result: CheckResult, certain: &str, unserved: &str) -> CheckResult {
+    for violation in result.violations.iter_mut().filter(|violation| violation.kind != certain) {
+        let is_unserved = violation.kind == unserved;
+        violation.premises.push(if is_unserved {
+            Premise::MajoritySufficed
+        } else {
+            Premise::OnlyMembersCount
+        });
+    }
+    result
 }

@@ -12,7 +12,7 @@ use parking_lot::Mutex;
 
 pub use self::answer::Answer;
 pub use self::lines::Subject;
-use crate::{Check, CheckResult, Run, Sight, counted, evidence, excuses, find, find_of_operations};
+use crate::{Check, CheckResult, Run, Sight, counted, evidence, find, find_of_operations, premises};
 use histories::history::checker::{Checker, Role};
 
 /// Whether a check of this name is none of the harness's.
@@ -58,7 +58,7 @@ pub fn check(checker: &Checker) -> Check {
 /// its `valid` is earned. The program itself knows nothing of faults.
 pub fn confirmed(run: &Run, checker: &Checker, result: CheckResult) -> CheckResult {
     let check = check(checker);
-    evidence::earned(run, &check, excuses::apply_to_own(run, &check, result))
+    evidence::earned(run, &check, premises::judge_own(run, &check, result))
 }
 
 #[cfg(test)]

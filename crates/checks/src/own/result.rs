@@ -44,7 +44,7 @@ impl Answer {
         // Only the first of each kind and key is listed, so one with an excuse must not come before one without.
         let mut all: Vec<Violation> = violations.iter().map(told).collect();
         if let Subject::Run(run) = subject {
-            all.sort_by_cached_key(|violation| crate::excuses::may_excuse_own(run, violation));
+            all.sort_by_cached_key(|violation| crate::premise::Missing::may_explain_own(run, violation));
         }
         CheckResult {
             verdict,

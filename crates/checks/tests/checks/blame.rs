@@ -604,7 +604,11 @@ fn a_promise_to_keep_the_clock() {
 }
 
 #[test]
-fn a_killed_node_may_have_replicated_to_some_nodes() {
+fn only_with_may_diverge_a_killed_node_may_have_replicated_to_some_nodes() {
+    let excused = |build: Build, check: &str| {
+        let result = build.promising(serde_json::json!({"may_diverge": true})).judged(check);
+        result.violations.is_empty().then_some(result.excused)
+    };
     let told_a = |durability: &str| {
         let old = ("k", 1, "1A");
         let new = ("k", 2, "5B");
@@ -615,22 +619,26 @@ fn a_killed_node_may_have_replicated_to_some_nodes() {
             .ends(&[new], &[new], &[old])
     };
     for durability in ["memory", "replicated"] {
-        told_a(durability).innocent();
-        assert_eq!(told_a(durability).judge("convergence").excused, 1);
+        assert_eq!(told_a(durability).kinds("convergence"), ["diverged"]);
+        assert_eq!(
+            [excused(told_a(durability), "convergence"), excused(told_a(durability), "lww")],
+            [Some(1); 2]
+        );
     }
-    assert_eq!(told_a("disk").kinds("convergence"), ["diverged"]);
+    let diverges = |build| excused(build, "convergence").is_none();
+    assert!(diverges(told_a("disk")));
     // Two nodes had it when it was acknowledged, and only one of them was killed.
     let mut quorum = told_a("memory");
     quorum.contract = quorum.contract.replace("\"durability\"", "\"write_quorum\":2,\"durability\"");
-    assert_eq!(quorum.kinds("convergence"), ["diverged"]);
+    assert!(diverges(quorum));
     // C had it and lost it itself.
     let had = told_a("memory").read(2, "C", ("k", Some(2)), "5B", [400, 410]);
-    assert_eq!(had.kinds("convergence"), ["diverged"]);
+    assert!(diverges(had));
     // All nodes except the restarted one have it, so that one must recover it.
     let empty = history("memory").write(1, "B", ("k", 2), "5B", [100, 110]).restart("B", 200, 300).ends(
         &[("k", 2, "5B")],
         &[],
         &[("k", 2, "5B")],
     );
-    assert_eq!(empty.kinds("convergence"), ["diverged"]);
+    assert!(diverges(empty));
 }

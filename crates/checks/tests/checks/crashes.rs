@@ -28,11 +28,16 @@ fn run() -> Case {
         build = build.event(0, "ready", Some(node), "{}");
     }
     Case(build.event(HEAL, "phase", None, "\"heal\""), vec![("crashes", CheckMode::Optional)])
+        .may_stop(&["A", "B"])
 }
 
 impl Case {
     fn with(self, ms: u64, f: &str, node: Option<&str>, value: &str) -> Self {
         Case(self.0.event(ms, f, node, value), self.1)
+    }
+
+    fn may_stop(self, nodes: &[&str]) -> Self {
+        Case(self.0.promising(json!({"may_stop": nodes})), self.1)
     }
 
     fn asks(mut self, check: &'static str, mode: CheckMode) -> Self {
@@ -77,16 +82,14 @@ impl Case {
         Results::build(&run, judge(self.1.iter().copied(), &run), RunFacts::default())
     }
 
-    /// The violations of a check as `kind node`, or else its verdict, or `warning`.
+    /// The violations of a check as `kind node`, or else its verdict, or `allowed` after a stop.
     fn found(&self, check: &str) -> String {
         let row = self.results().checks.into_iter().find(|row| row.name == check).unwrap();
         let each: Vec<String> =
             row.violations.iter().map(|it| format!("{} {}", it.kind, it.nodes[0])).collect();
         match row.verdict {
             Verdict::Invalid => each.join(", "),
-            Verdict::Valid if row.reason.is_some_and(|reason| reason.starts_with("warning")) => {
-                "warning".to_owned()
-            }
+            Verdict::Valid if row.evidence.contains_key("stops") => "allowed".to_owned(),
             verdict => verdict.name().to_owned(),
         }
     }
@@ -121,23 +124,23 @@ fn a_fatal_signal_is_a_violation_under_any_fault() {
 }
 
 #[test]
-fn a_node_may_stop_itself_only_under_a_fault_and_if_it_comes_back() {
+fn a_node_may_stop_itself_only_as_declared_under_a_fault_and_if_it_comes_back() {
     let alone = run().fault("kill", "A", [5000, 9000]).ends("A", 5001, ORDERED).comes_back("A", 9000);
     let in_turn = run().ends("A", 5000, EXIT).ends("B", 9000, EXIT);
     let late = run().fault("pause", "B", [5000, HEAL + 1]).ends("B", HEAL + 20, EXIT);
     expect(vec![
         ("before the fault", paused(4000, EXIT), "ended B"),
         ("with code 0", paused(4000, r#""code":0"#), "ended B"),
-        ("under it", paused(5500, EXIT), "warning"),
-        ("as it wakes up", paused(6200, EXIT), "warning"),
+        ("under it", paused(5500, EXIT), "allowed"),
+        ("as it wakes up", paused(6200, EXIT), "allowed"),
         ("long after it", paused(8000, EXIT), "ended B"),
-        ("strictly", paused(5500, EXIT).asks("crashes", CheckMode::Required), "stopped-itself B"),
-        ("without its peer", alone.ends("B", 7000, EXIT).comes_back("B", HEAL + 1), "warning"),
+        ("without a declaration", paused(5500, EXIT).may_stop(&["A"]), "stopped-itself B"),
+        ("without its peer", alone.ends("B", 7000, EXIT).comes_back("B", HEAL + 1), "allowed"),
         ("after its peer", in_turn.comes_back("A", HEAL + 1).comes_back("B", HEAL + 1), "ended A"),
         ("too late to come back", late, "unknown"),
         (
             "well after its restart",
-            run().downs_b("kill").comes_back("B", 6000).ends("B", 7500, EXIT),
+            run().downs_b("kill").comes_back("B", 6000).ends("B", 8500, EXIT),
             "ended B",
         ),
     ]);
@@ -161,7 +164,7 @@ fn a_node_is_blamed_for_not_starting_only_after_a_fair_try() {
     expect(vec![
         ("it starts", killed().comes_back("B", 6000), "valid"),
         ("it never does", killed().b_never_starts(EXIT), "does-not-start B"),
-        ("at the second try", opens.clone(), "warning"),
+        ("at the second try", opens.clone(), "allowed"),
         ("it only opens its port", opens.ends("B", HEAL + 200, EXIT), "does-not-start B"),
         ("it is still starting", slow, "unknown"),
         ("it answers without having been seen ready", answers, "valid"),
@@ -177,8 +180,11 @@ fn a_node_is_blamed_for_not_starting_only_after_a_fair_try() {
 
 #[test]
 fn what_others_may_have_done_is_not_blamed_on_a_node() {
-    let limited =
-        run().with(4000, "limit", Some("B"), r#"{"pid":1,"limit":"memory"}"#).ends("B", 4001, ABORT);
+    let limited = |limit| {
+        run()
+            .with(4000, "limit", Some("B"), &json!({"pid": 1, "limit": limit}).to_string())
+            .ends("B", 4001, ABORT)
+    };
     let starved =
         paused(20_000, EXIT).with(20_000, "starved", Some("B"), r#"{"waited_ms":5000,"watched_ms":5000}"#);
     let mut unstarted = run().ends("B", 10, ABORT);
@@ -186,9 +192,10 @@ fn what_others_may_have_done_is_not_blamed_on_a_node() {
     expect(vec![
         ("out of memory", paused(4000, KILL), "unknown"),
         ("the same below a shell", paused(4000, r#""code":137"#), "unknown"),
-        ("a watchdog", paused(5500, KILL), "warning"),
-        ("a watchdog or not", paused(5500, KILL).asks("crashes", CheckMode::Required), "unknown"),
-        ("a limit", limited, "unknown"),
+        ("a watchdog", paused(5500, KILL), "allowed"),
+        ("a watchdog or not", paused(5500, KILL).may_stop(&["A"]), "unknown"),
+        ("a limit", limited("disk"), "unknown"),
+        ("but its memory is its own", limited("memory"), "out-of-memory B"),
         ("no CPU", starved, "unknown"),
         ("the run did not begin", unstarted.with(0, "phase", None, "\"setup\""), "unknown"),
     ]);

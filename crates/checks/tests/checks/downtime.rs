@@ -19,7 +19,7 @@ fn writing(is_acked: impl Fn(&str, u64) -> bool) -> Build {
 }
 
 fn named(build: &Build) -> Vec<String> {
-    downtime(&Run::new(&build.parse()), &[])
+    downtime(&Run::new(&build.parse()))
 }
 
 fn partitioned() -> Build {
@@ -48,22 +48,6 @@ fn an_election_or_a_time_without_requests_is_no_outage() {
     assert_eq!(named(&writing(|_, ms| !(4_000..6_000).contains(&ms))), [""; 0]);
     let write = |build: Build, ms: u64| build.does(1, "A", Said::write("k", ms as i64, "", ""), [ms, ms + 5]);
     assert_eq!(named(&[1_000, 15_000].into_iter().fold(quorum("disk", 2, 2), write)), [""; 0]);
-}
-
-#[test]
-fn a_node_that_refuses_nearly_all_writes_is_named_unless_it_was_down() {
-    let refusing = writing(|node, ms| node != "B" || ms < 1_500);
-    assert_eq!(
-        named(&refusing),
-        ["Nearly all writes to a node failed or timed out: B acknowledged 2 of 60."]
-    );
-    let back =
-        |build: Build, from_ms, ms| build.restart("B", from_ms, ms).event(ms + 50, "ready", Some("B"), "{}");
-    assert_eq!(named(&back(refusing, 1_500, 19_500)), [""; 0]);
-    assert_eq!(
-        named(&back(writing(|node, ms| node != "B" || ms < 9_000), 9_000, 10_000)),
-        ["Nearly all writes to a node failed or timed out: B acknowledged 0 of 29 since its restart."]
-    );
 }
 
 #[test]

@@ -346,26 +346,6 @@ fn only_a_leave_to_which_a_system_with_disks_has_agreed_must_keep_what_its_node_
 }
 
 #[test]
-fn a_node_that_serves_nobody_after_its_join_leaves_the_run_inconclusive() {
-    let unserved = |last: &'static str| {
-        let joined = written().change("leave", "C", 400, AGREED).change("join", "C", 500, AGREED);
-        let asked = |build: Build, at: u64| {
-            build.write_as(
-                if at == 11 { last } else { "fail" },
-                2,
-                "C",
-                ("k8", at as i64),
-                "",
-                [600 + 10 * at, 605 + 10 * at],
-            )
-        };
-        checks::unserved(&Run::new(&(0..12).fold(joined, asked).parse()))
-    };
-    assert!(unserved("fail")[0].starts_with("C served none of 12 operations"), "{:?}", unserved("fail"));
-    assert_eq!(unserved("ok"), [""; 0]);
-}
-
-#[test]
 fn only_the_final_members_have_to_agree_and_to_keep_running() {
     let held = [("k7", 412, "1A")];
     let empty_at_c = |build: Build| build.ends(&held, &held, &[]).judged("convergence").verdict;
@@ -414,10 +394,11 @@ fn a_wiped_node_that_refuses_as_a_follower_may_be_a_replica() {
         if is_paused {
             build.events.extend(events::fault("pause", [690, 705], r#"["B"]"#, "pause B", ""));
         }
-        let ending = if is_routed { r#"{"to_leader":["read"]}"# } else { "{}" };
         let build =
-            build.ends(&held, if agrees { &held } else { &[] }, &held).event(90_000, "ending", None, ending);
-        let stays_away = c_serves && !(refers || is_routed || is_paused);
+            build.promising(serde_json::json!({"to_leader": Vec::from_iter(is_routed.then_some("read"))}));
+        let build =
+            build.ends(&held, if agrees { &held } else { &[] }, &held).event(90_000, "ending", None, "{}");
+        let stays_away = !(refers || is_routed || is_paused);
         let expected = if agrees || stays_away { Verdict::Valid } else { Verdict::Unknown };
         assert_eq!(build.judged("convergence").verdict, expected, "{bits:05b}");
     }

@@ -46,6 +46,7 @@ mod reading;
 mod refusals;
 mod saboteurs;
 mod served;
+mod service;
 mod sets;
 mod sim;
 mod spelling;

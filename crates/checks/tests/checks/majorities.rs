@@ -58,7 +58,7 @@ fn a_node_may_lead_by_itself_until_it_has_joined() {
 fn a_leader_is_owed_by_a_majority_of_the_members() {
     let leaderless = |build: Build, from: u64| {
         let build = build.elect_within(500).isolate("C", from, from + 3_800);
-        build.statuses([("follower", 1); 3], [from + 50, from + 2_900]).judge("leader").verdict
+        build.statuses([("follower", 1); 3], [from + 50, from + 2_900]).judged("leader").verdict
     };
     assert_eq!(leaderless(growing(), 1_000), Unknown, "A and B may count the spare");
     let shrunk = growing().change("leave", "D", 5_500, AGREED).exit("D", 5_600, true);
@@ -77,7 +77,7 @@ fn a_node_outside_the_members_casts_doubt_on_a_missing_leader_but_does_not_hide_
         (led().change("leave", "C", 1_000, AGREED), "unless C, which ran outside"),
         (led().start("d", 0).exit("d", 1_000, true), "unless the nodes need d"),
     ] {
-        let result = build.statuses([("follower", 1); 3], [1_050, 4_000]).judge("leader");
+        let result = build.statuses([("follower", 1); 3], [1_050, 4_000]).judged("leader");
         assert_eq!(result.verdict, Unknown);
         assert!(result.reason.as_ref().unwrap().contains(doubt), "{result:?}");
     }

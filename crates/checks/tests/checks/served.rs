@@ -168,78 +168,34 @@ fn messages_that_were_never_delivered_are_counted() {
     assert_eq!(group.all_got(1_000, &values(10)).judge().reason, None);
 }
 
-/// Twenty writes at each node; B and C refuse all but one. `roles`: the claims of the nodes.
-fn refusing(roles: Option<[&str; 3]>, serving: &str) -> Build {
-    refusing_but_in(Some(3), roles, serving)
-}
-
-fn refusing_but_in(served_round: Option<u64>, roles: Option<[&str; 3]>, serving: &str) -> Build {
+/// Twenty writes at each node, of which all but `serving` refuse all but one.
+fn refusing(serving: &str) -> Build {
     let mut build = quorum("disk", 2, 2);
     for round in 0..20 {
         for (place, node) in ["A", "B", "C"].into_iter().enumerate() {
             let (ms, value) = (4_000 + 500 * round, (10 * round + place as u64) as i64);
-            let kind = if node == serving || Some(round) == served_round { "ok" } else { "fail" };
-            let said = Said::write("k", value, "", "").kind(kind);
-            build = build.does(place as u64, node, said, [ms, ms + 5]);
-            if let Some(roles) = roles {
-                build = build.status(9 + place as u64, node, roles[place], Some(1), [ms + 10, ms + 15]);
-            }
+            let kind = if node == serving || round == 3 { "ok" } else { "fail" };
+            build = build.does(place as u64, node, Said::write("k", value, "", "").kind(kind), [ms, ms + 5]);
         }
     }
     build
 }
 
 #[test]
-fn a_few_early_answers_are_not_enough() {
-    let told = |mode: &str, build: Build| {
-        let mut history = build.write(7, "A", ("k", 999), "", [100, 105]).parse();
-        history.asked.insert("served".into(), mode.into());
-        unserved(&Run::new(&history)).concat()
-    };
-    let silent = || {
-        (0..20).fold(quorum("disk", 2, 2), |build, round| {
-            let ms = 4_000 + 500 * round;
-            build.write_as("fail", 0, "A", ("k", round as i64), "", [ms, ms + 5])
-        })
-    };
-    for mode in ["required", "optional"] {
-        assert!(told(mode, silent()).starts_with("no `write` succeeded after 0.105 s"), "{mode}");
-        assert_eq!(told(mode, silent().isolate("A", 3_000, 12_000)), "");
-        assert_eq!(told(mode, silent().write(8, "A", ("k", 998), "", [15_000, 15_005])), "");
-    }
-    assert_eq!(told("reported", silent()), "");
-}
-
-#[test]
 fn a_system_that_refuses_everything_violates_nothing() {
     let told = |build: Build| unserved(&Run::new(&build.parse()));
-    let found = told(refusing(None, "A"));
+    let found = told(refusing("A"));
     assert_eq!(found.len(), 1);
-    assert!(found[0].starts_with("B and C did not serve 38 of 40 operations `write`"), "{found:?}");
-    assert!(found[0].contains("--set cluster.leader=A, or --set load.route.write=leader"), "{found:?}");
-    // Followers may refuse if there is a leader that accepts writes, unless they have shown that they take writes too.
-    let roles = Some(["leader", "follower", "follower"]);
-    assert!(told(refusing_but_in(None, roles, "A")).is_empty());
-    assert_eq!(told(refusing(roles, "A")), found);
-    let nobody = told(refusing(Some(["follower", "candidate", "follower"]), ""));
-    assert!(nobody[0].starts_with("A, B and C did not serve 57 of 60"), "{nobody:?}");
-    // A fault or a slow election may be the reason.
-    assert!(told(refusing(None, "A").isolate("A", 3_000, 19_000)).is_empty());
-    assert!(told(refusing(None, "A").elect_within(15_000)).is_empty());
+    assert!(found[0].starts_with("B did not serve 19 of 20 operations `write`"), "{found:?}");
+    assert!(found[0].ends_with("--set load.route.write=leader"), "{found:?}");
+    // A fault may be the reason.
+    assert!(told(refusing("A").isolate("A", 3_000, 19_000)).is_empty());
     // So may a node that was killed, until it serves again.
     let back = |ready_ms| {
-        let build = refusing(None, "A").restart("A", 500, 1_000);
+        let build = refusing("A").restart("A", 500, 1_000);
         told(build.event(ready_ms, "ready", Some("A"), "{}")).len()
     };
     assert_eq!([1_100, 19_000].map(back), [1, 0]);
-    // A dead node refuses connections before its exit is recorded.
-    let dying = (0..40).fold(quorum("disk", 2, 2), |build, round| {
-        let ms = 10_000 + 40 * round;
-        let build = build.does(1, "A", Said::write("a", round as i64, "", ""), [ms, ms + 5]);
-        build.does(2, "B", Said::write("b", 100 + round as i64, "", "").kind("fail"), [ms, ms + 5])
-    });
-    assert_eq!(told(dying.clone()).len(), 1);
-    assert!(told(dying.restart("B", 11_700, 21_000)).is_empty());
     // A delete of a missing key is not a refusal.
     let deletes = (0..20).fold(quorum("disk", 2, 2), |build, round| {
         build.does(1, "A", Said::delete("k", "").kind("fail"), [4_000 + 100 * round, 4_010 + 100 * round])

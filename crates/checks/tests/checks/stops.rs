@@ -48,6 +48,13 @@ fn shows(build: Build, value: Option<i64>) -> Build {
     build.read(4, "A", ("k", value), "", [9_500, 9_510])
 }
 
+/// The run comes to its end, in which A refuses `f`.
+fn ends(build: Build, f: &str) -> Build {
+    let op = |kind| format!(r#""process":8,"f":"{f}","key":"k","value":99,"node":"A","type":"{kind}""#);
+    let settling = build.event(9_300, "phase", None, "\"settle\"");
+    settling.raw(9_700, &op("invoke")).raw(9_701, &op("fail")).event(9_800, "ending", None, "{}")
+}
+
 /// The verdict by `linearizability`, and the sentence that says what was right.
 fn told(build: Build) -> (Verdict, Option<String>) {
     let text = build.event(9_900, "phase", None, "\"done\"").text();
@@ -75,7 +82,7 @@ fn to_stop_writing_is_right_only_after_a_disk_error_and_if_a_restart_shows_what_
         ("it was not restarted", shows(disk(1), Some(7))),
         ("it did not serve again", refuses_a_read(restarts(disk(1)), 9_500)),
     ] {
-        assert_eq!(told(build), (Verdict::Unknown, None), "{lazy}");
+        assert_eq!(told(ends(build, "probe:write")), (Verdict::Unknown, None), "{lazy}");
     }
 }
 
@@ -99,7 +106,7 @@ fn to_refuse_a_damaged_file_is_right_only_if_the_repair_ends_it() {
     }
     assert_eq!(told(fails(down, 9_200)), (Verdict::Unknown, None), "it never starts again");
     assert_eq!(
-        told(shows(refuses_a_read(erring.clone(), 9_400), Some(7))),
+        told(ends(shows(refuses_a_read(erring.clone(), 9_400), Some(7)), "read")),
         (Verdict::Unknown, None),
         "it still refuses"
     );

@@ -7,6 +7,7 @@ use std::sync::Arc;
 use serde_json_borrow::Value as Json;
 
 use histories::history::model::Held;
+use histories::history::reader::REFUSAL;
 use histories::history::recorder::{Answered, Completion};
 use histories::history::{Claim, Entry, Number, Outcome, Value, Version};
 use loads::{OpSpec, Shape};
@@ -106,6 +107,15 @@ impl Answer {
             answered: false,
             is_session_lost: false,
         }
+    }
+
+    /// Marks a `fail` as a refusal that the protocol names. A node that works may give one, as opposed to an error.
+    pub(super) fn refusal(self) -> Self {
+        Self { fields: Some(format!(r#"{{"{REFUSAL}":true}}"#)), ..self }
+    }
+
+    pub fn is_refusal(&self) -> bool {
+        self.outcome == Outcome::Fail && self.fields.as_ref().is_some_and(|fields| fields.contains(REFUSAL))
     }
 
     /// What it returned, as a checker sees it.

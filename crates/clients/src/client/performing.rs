@@ -44,7 +44,15 @@ impl Operation {
         status: Status,
         body: &[u8],
     ) -> Answer {
-        self.answer_format.interpret(self.purpose, kind, (request.key, request.value), status, body)
+        let answer =
+            self.answer_format.interpret(self.purpose, kind, (request.key, request.value), status, body);
+        match self.spec {
+            _ if answer.outcome != Outcome::Fail => answer,
+            Some(op) if op.may_fail && status.is_rejection() => answer.refusal(),
+            Some(_) => answer,
+            // Only the load is promised anything.
+            None => Answer { fields: None, ..answer },
+        }
     }
 
     /// The outcome of a request with the value `value`.

@@ -1,7 +1,7 @@
 //! The final operations of a load, which a client of each node performs in rounds until they have succeeded.
 
 use std::cell::Cell;
-use std::collections::VecDeque;
+use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
@@ -13,14 +13,21 @@ use super::spec::Route;
 use super::targets::Targets;
 use super::unscheduled::session;
 use histories::history::Outcome;
+use histories::history::model::Held;
+use histories::history::promises::Servers;
 use loads::Invoke;
 
 /// After so many refusals in a row, a node is left alone until the next round.
 const REFUSALS_PER_ROUND: usize = 8;
 /// With [`Extent::Thorough`], each node goes on for so long with what others have read already.
-const SPARE_TIME: Duration = Duration::from_secs(1);
-/// It then reads each key twice, and at least so often in all, to catch a node that serves an old copy by turns.
+const SPARE_TIME: Duration = Duration::from_secs(5);
+/// And for so long with what it has read itself.
+const REPEAT_TIME: Duration = Duration::from_secs(1);
+/// It reads each key twice, and at least so often in all, to catch a node that serves an old copy by turns.
 const LEAST_READS: usize = 12;
+
+/// What a node has shown as its state.
+pub type Shown = Option<Arc<BTreeMap<Arc<str>, Held>>>;
 
 /// How much is asked of the nodes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -50,6 +57,7 @@ struct Task {
     plan: Arc<Plan>,
     targets: Arc<Targets>,
     extent: Extent,
+    servers: Servers,
     /// Each, and whether some node has served it.
     invokes: Vec<(Invoke, Cell<bool>)>,
 }
@@ -64,8 +72,10 @@ struct Finisher {
     served: u64,
     /// The time of its successful operations.
     spent: Duration,
-    /// Whether its node has just named another one.
-    is_referred: bool,
+    /// A read that lacks something of this has not been served yet.
+    shown: Shown,
+    /// Whether its node has failed an operation, other than by a refusal, after it had served one of that kind.
+    has_relapsed: bool,
 }
 
 pub struct FinalOperations {
@@ -74,56 +84,36 @@ pub struct FinalOperations {
 }
 
 impl FinalOperations {
-    pub fn new(plan: &Arc<Plan>, targets: &Arc<Targets>, extent: Extent) -> Self {
-        Self::at(targets.members().into_iter().take(targets.separate_nodes()), plan, targets, extent)
-    }
-
-    /// With clients only for the nodes with the indices `places`.
-    pub(super) fn at(
-        places: impl IntoIterator<Item = usize>,
-        plan: &Arc<Plan>,
-        targets: &Arc<Targets>,
-        extent: Extent,
-    ) -> Self {
-        let finisher = |place| Finisher {
+    /// `shown`: by member; empty if reads need not agree with that.
+    pub fn new(plan: &Arc<Plan>, targets: &Arc<Targets>, extent: Extent, shown: &[Shown]) -> Self {
+        let finisher = |(number, place)| Finisher {
             place,
             session: session(plan, targets, place),
             queue: VecDeque::new(),
             attempts: 0,
             served: 0,
             spent: Duration::ZERO,
-            is_referred: false,
+            shown: shown.get::<usize>(number).cloned().flatten(),
+            has_relapsed: false,
         };
-        Self {
-            finishers: places.into_iter().map(finisher).collect(),
-            task: Task { plan: Arc::clone(plan), targets: Arc::clone(targets), extent, invokes: Vec::new() },
-        }
+        let finishers =
+            targets.members().into_iter().take(targets.separate_nodes()).enumerate().map(finisher).collect();
+        let (plan, targets) = (Arc::clone(plan), Arc::clone(targets));
+        Self { finishers, task: Task { plan, targets, extent, servers: Servers::Each, invokes: Vec::new() } }
     }
 
-    pub(super) fn begin_new_sessions(&mut self) {
+    /// Makes its operations no part of the sessions of other final operations, which have other connections.
+    pub fn begin_new_sessions(&mut self) {
         self.finishers.iter_mut().for_each(|finisher| finisher.session.begin_anew());
     }
 
-    /// Whether a client has an operation left that no node has served.
-    pub(super) fn has_unserved(&self) -> bool {
-        self.finishers.iter().any(|finisher| finisher.has_unserved(&self.task))
+    pub fn has_relapsed(&self) -> bool {
+        self.finishers.iter().any(|finisher| finisher.has_relapsed)
     }
 
-    /// Whether a client has an operation left that it has tried in vain.
-    pub(super) fn has_failed(&self) -> bool {
-        self.finishers.iter().flat_map(|finisher| &finisher.queue).any(|(_, has_failed)| *has_failed)
-    }
-
-    /// Gives up those that go to the leader.
-    pub(super) fn give_up_routed(&mut self) {
-        let Task { plan, invokes, .. } = &self.task;
-        for finisher in &mut self.finishers {
-            finisher.queue.retain(|(at, _)| plan.route(invokes[*at].0.op) != Route::Leader);
-        }
-    }
-
-    /// Gives up what is left, and begins with `invokes`.
-    pub fn begin(&mut self, invokes: &[Invoke]) {
+    /// Gives up what is left, and begins with `invokes`, which `servers` have to serve.
+    pub fn begin(&mut self, invokes: &[Invoke], servers: Servers) {
+        self.task.servers = servers;
         self.task.invokes = invokes.iter().map(|invoke| (invoke.clone(), Cell::new(false))).collect();
         let (count, nodes, extent) = (invokes.len(), self.finishers.len(), self.task.extent);
         let length = if extent == Extent::Thorough { (2 * count).max(LEAST_READS) } else { count };
@@ -144,7 +134,7 @@ impl FinalOperations {
         for finisher in self.finishers.iter().filter(|finisher| !finisher.queue.is_empty()) {
             let is_needed = served == 0 || task.extent != Extent::Sample && finisher.has_unserved(task);
             match finisher.served {
-                _ if finisher.is_referred && !is_needed => {}
+                _ if task.servers != Servers::Each && !is_needed => {}
                 0 => progress.silent += 1,
                 _ => progress.left += 1,
             }
@@ -169,7 +159,10 @@ impl Finisher {
             let is_wanted = match task.extent {
                 Extent::Sample => false,
                 Extent::Shared => !is_served.get(),
-                Extent::Thorough => !is_served.get() || self.spent < SPARE_TIME,
+                Extent::Thorough => {
+                    let is_first = self.served < task.invokes.len() as u64 && task.servers == Servers::Each;
+                    !is_served.get() || self.spent < if is_first { SPARE_TIME } else { REPEAT_TIME }
+                }
                 Extent::InOrder => true,
             };
             if !(is_wanted || has_failed || self.served == 0) {
@@ -177,8 +170,16 @@ impl Finisher {
             }
             let (planned, began) = (self.planned(task, invoke), Instant::now());
             let Some(answer) = self.session.perform(&planned, true).await else { return };
-            self.is_referred = task.targets.note_referral(self.place, &answer);
+            let held = self.shown.as_ref().and_then(|shown| shown.get(&invoke.key)).map(|held| &held.value);
+            let is_written = |value| task.targets.written.has(&invoke.key, value);
+            let is_stale = held.is_some_and(|held| {
+                *held != answer.value
+                    && is_written(held)
+                    && (answer.value.is_nil() || is_written(&answer.value))
+            });
+            self.has_relapsed |= self.served > 0 && answer.outcome != Outcome::Ok && !answer.is_refusal();
             match answer.outcome {
+                Outcome::Ok if is_stale => self.queue.push_back((at, true)),
                 Outcome::Ok => {
                     is_served.set(true);
                     (self.served, self.spent, refusals) = (self.served + 1, self.spent + began.elapsed(), 0);
@@ -202,11 +203,11 @@ impl Finisher {
         self.attempts += 1;
         let invoke =
             task.plan.kind().last_call.map_or_else(|| invoke.clone(), |call| call(&invoke.key, number));
-        let planned = task.plan.unscheduled(invoke, self.place);
-        // No other node may answer in its place, unless all clients go to the leader.
-        Planned {
-            route: if planned.route == Route::Leader { Route::Leader } else { Route::Sticky },
-            ..planned
-        }
+        stays(task.plan.unscheduled(invoke, self.place))
     }
+}
+
+/// No other node may answer in the place of the planned one, unless all clients go to the leader.
+pub(super) fn stays(planned: Planned) -> Planned {
+    Planned { route: if planned.route == Route::Leader { Route::Leader } else { Route::Sticky }, ..planned }
 }

@@ -235,7 +235,7 @@ impl Plan {
     }
 
     /// The operations of the mix that have a weight.
-    pub(super) fn drawn(&self) -> impl Iterator<Item = &'static OpSpec> {
+    fn drawn(&self) -> impl Iterator<Item = &'static OpSpec> {
         self.mix.iter().filter(|(_, weight)| *weight > 0).map(|(op, _)| *op)
     }
 
@@ -335,6 +335,11 @@ impl Plan {
     fn own_place(&self, group: u32, number: u64) -> usize {
         let groups = u64::from(self.clients.div_ceil(self.burst));
         ((number * groups + u64::from(group)) % self.used_own_keys.len() as u64) as usize
+    }
+
+    /// Whether the load makes new keys as it goes.
+    pub(super) fn rotates(&self) -> bool {
+        self.rotate.is_some()
     }
 
     /// The key in this `place` among those that are written only once.

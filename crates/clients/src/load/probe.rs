@@ -171,7 +171,14 @@ impl Prober {
             let timeout = self.targets.timeout.saturating_mul(1 + (keys.len() / KEYS_PER_TIMEOUT) as u32);
             let mut state =
                 self.client.invoke(&Request::new("snapshot", "", &Value::Nil), timeout, None).await;
-            self.targets.prefix.get().into_iter().for_each(|prefix| keep_own(&mut state, prefix));
+            let (prefix, probed) = (self.targets.prefix.get(), self.targets.probed.get());
+            if prefix.or(probed).is_some() {
+                // A store may put something before a key, as in `/kv/`.
+                keep(&mut state, |key| {
+                    prefix.is_none_or(|it| key.contains(&**it))
+                        && probed.is_none_or(|it| !key.contains(&**it))
+                });
+            }
             answer = Some(state);
         }
         drop(permit);
@@ -205,7 +212,6 @@ impl Prober {
         targets.recorder.complete(asked, answer.completion());
         targets.live.probed(self.place, f, &answer);
         targets.shown(op, key, &answer);
-        targets.note_referral(self.place, &answer);
         answer
     }
 
@@ -268,15 +274,15 @@ impl Prober {
     }
 }
 
-/// Removes from a snapshot the keys of others. A store may put something before the `prefix`, as in `/kv/`.
-fn keep_own(state: &mut Answer, prefix: &str) {
+/// Removes from a snapshot the keys that are not of the load.
+fn keep(state: &mut Answer, is_own: impl Fn(&str) -> bool) {
     if let Some(held) = state.snapshot.as_mut().map(Arc::make_mut) {
-        held.retain(|key, _| key.contains(prefix));
+        held.retain(|key, _| is_own(key));
     }
     state.fields = state.fields.take().and_then(|text| {
         let mut fields: serde_json::Map<_, _> = serde_json::from_str(&text).ok()?;
         let entries = fields.get_mut("entries")?.as_object_mut()?;
-        entries.retain(|key, _| key.contains(prefix));
+        entries.retain(|key, _| is_own(key));
         (!entries.is_empty()).then(|| serde_json::Value::Object(fields).to_string())
     });
 }

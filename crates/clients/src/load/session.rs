@@ -17,6 +17,7 @@ use super::spec::Route;
 use super::targets::Targets;
 use crate::client::{Answer, Client, Request};
 use histories::history::Outcome;
+use histories::history::ending::PROBE;
 use histories::history::recorder::RecordedRequest;
 
 /// How often an operation is redirected at most: to the leader that a node names, and to its successor.
@@ -228,13 +229,7 @@ impl Session {
     pub async fn perform(&mut self, planned: &Planned, paced: bool) -> Option<Answer> {
         let targets = Arc::clone(&self.targets);
         let Planned { op, key, value, .. } = planned;
-        let home = targets.member_for(planned.node);
-        let first = match planned.route {
-            Route::Leader => {
-                targets.leaders.believed().filter(|place| targets.is_member(*place)).unwrap_or(home)
-            }
-            _ => home,
-        };
+        let (home, first) = (targets.member_for(planned.node), self.first_node(planned));
         // What a session is promised by its node, no other node has promised it.
         let was_moved = |(asked, got): (usize, usize)| asked == planned.node && got != home;
         if planned.route == Route::Sticky
@@ -269,7 +264,11 @@ impl Session {
         let began = Instant::now();
         let answer = self.ask(first, &asked, targets.timeout).await?;
         drop(permit);
-        let (place, mut answer) = self.redirect(planned, first, &asked, began, answer).await;
+        let (place, mut answer) = self
+            .redirect(planned, (first, answer), &asked, began, |from, to| {
+                targets.live.moved(from, to, op.mutates())
+            })
+            .await;
         targets.name_leader(place, &mut answer);
         let asked = RecordedRequest { node: targets.recorded_node(place), ..asked };
         if paced {
@@ -304,6 +303,41 @@ impl Session {
         Some(answer)
     }
 
+    /// Performs and records a [probe](PROBE), whose answer `judge` may change. It is counted nowhere.
+    pub async fn probe(&mut self, planned: &Planned, judge: impl FnOnce(Answer) -> Answer) -> Option<Answer> {
+        let (targets, Planned { op, key, value, .. }) = (Arc::clone(&self.targets), planned);
+        let (first, f) = (self.first_node(planned), format!("{PROBE}{}", op.name));
+        let key = op.has_key.then_some(&**key);
+        let asked = RecordedRequest {
+            process: self.process,
+            f: op.name,
+            key,
+            value,
+            node: targets.recorded_node(first),
+        };
+        targets.recorder.invoke(RecordedRequest { f: &f, ..asked });
+        let began = Instant::now();
+        let answer = self.ask(first, &asked, targets.timeout).await?;
+        let (place, mut answer) = self.redirect(planned, (first, answer), &asked, began, |_, _| {}).await;
+        targets.name_leader(place, &mut answer);
+        let answer = judge(answer);
+        targets.recorder.complete(
+            RecordedRequest { f: &f, node: targets.recorded_node(place), ..asked },
+            answer.completion(),
+        );
+        if answer.outcome == Outcome::Info || answer.is_session_lost {
+            self.begin_anew();
+        }
+        Some(answer)
+    }
+
+    fn first_node(&self, planned: &Planned) -> usize {
+        let leader = (planned.route == Route::Leader).then(|| self.targets.leaders.believed()).flatten();
+        leader
+            .filter(|place| self.targets.is_member(*place))
+            .unwrap_or_else(|| self.targets.member_for(planned.node))
+    }
+
     /// Continues as another process, with new connections.
     pub fn begin_anew(&mut self) {
         self.process += self.plan.concurrency();
@@ -316,10 +350,10 @@ impl Session {
     async fn redirect(
         &mut self,
         planned: &Planned,
-        mut place: usize,
+        (mut place, mut answer): (usize, Answer),
         asked: &RecordedRequest<'_>,
         began: Instant,
-        mut answer: Answer,
+        moved: impl Fn(usize, usize),
     ) -> (usize, Answer) {
         let targets = Arc::clone(&self.targets);
         let mut hops = 0;
@@ -333,7 +367,7 @@ impl Session {
             if left.is_zero() {
                 break;
             }
-            targets.live.moved(place, next, planned.op.mutates());
+            moved(place, next);
             (place, hops) = (next, hops + 1);
             let Some(came) = self.ask(place, asked, left).await else { break };
             answer = came;

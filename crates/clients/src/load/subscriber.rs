@@ -100,8 +100,12 @@ impl Subscribers {
         here.filter_map(place).map(|place| place as u64 + 1).sum()
     }
 
-    pub async fn end(mut self) {
+    pub fn stop(&self) {
         self.stop.send_replace(true);
+    }
+
+    pub async fn end(mut self) {
+        self.stop();
         while self.tasks.join_next().await.is_some() {}
     }
 }

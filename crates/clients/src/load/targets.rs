@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, OnceLock};
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use parking_lot::Mutex;
 use tokio::sync::{Semaphore, SemaphorePermit};
@@ -42,6 +42,8 @@ pub struct Targets {
     pub(super) timeout: Duration,
     /// Set if the nodes hold other data too: what the keys of this run begin with.
     pub(super) prefix: OnceLock<Arc<str>>,
+    /// Set once probes write to keys of their own: what these begin with.
+    pub(super) probed: OnceLock<Arc<str>>,
 }
 
 #[derive(Debug)]
@@ -50,10 +52,6 @@ pub(super) struct Target {
     way: NodeRoute,
     permits: Option<Semaphore>,
     is_member: AtomicBool,
-    /// Whether it has answered its last final operation by naming another node.
-    refers: AtomicBool,
-    /// When its last change that failed was sent, and the last that succeeded.
-    last_changes: Mutex<[Option<Instant>; 2]>,
 }
 
 impl Targets {
@@ -76,8 +74,6 @@ impl Targets {
                 way: way.clone().into(),
                 permits: permits(),
                 is_member,
-                refers: AtomicBool::new(false),
-                last_changes: Mutex::default(),
             });
         }
         let leaders = Leaders::new(list.iter().map(|target| &target.id), protocol.has("status"));
@@ -97,6 +93,7 @@ impl Targets {
             manual_keys: Mutex::default(),
             timeout,
             prefix: OnceLock::new(),
+            probed: OnceLock::new(),
         })
     }
 
@@ -160,7 +157,7 @@ impl Targets {
         at.iter().find(|(_, address)| address.name().is_none_or(is_meant)).map(|(place, _)| *place)
     }
 
-    /// If the node with index `place` has referred its client to another one, the history has to say so: that excuses its refusal.
+    /// If the node with index `place` has referred its client to another one, the history has to say so.
     pub(super) fn name_leader(&self, place: usize, answer: &mut Answer) {
         let named = answer.hints.iter().find_map(|hint| self.place_of(hint));
         if let Some(leader) = named.filter(|named| *named != place && !self.fails_over()) {
@@ -170,19 +167,6 @@ impl Targets {
                 .leader
                 .get_or_insert_with(|| Arc::clone(&self.list[leader].id));
         }
-    }
-
-    /// Notes and tells whether the node with index `place` has named another one in its `answer` to a final operation.
-    pub(super) fn note_referral(&self, place: usize, answer: &Answer) -> bool {
-        let refers = answer.hints.iter().any(|hint| !hint.is_empty() && self.place_of(hint) != Some(place));
-        self.list[place].refers.store(refers, Ordering::Relaxed);
-        refers
-    }
-
-    /// The nodes that did so last.
-    pub fn referring(&self) -> Vec<String> {
-        let referring = self.list.iter().filter(|target| target.refers.load(Ordering::Relaxed));
-        referring.map(|target| target.id.to_string()).collect()
     }
 
     /// Whether the node with index `place` is a member. Others get no operations and no probes.
@@ -278,34 +262,6 @@ impl Targets {
         self.live.ended(place, op.name, op.mutates(), answer, took);
         self.shown(op, key, answer);
         self.note_effect(op, key, value, (answer.outcome, &answer.value));
-        if op.tests_changes(value) {
-            let mut times = self.list[place].last_changes.lock();
-            let time = &mut times[usize::from(answer.outcome == Outcome::Ok)];
-            *time = Instant::now().checked_sub(took).max(*time);
-        }
-    }
-
-    /// Whether the last change that clients have sent to some node did not succeed.
-    pub fn has_last_change_failed(&self) -> bool {
-        self.list.iter().any(|target| {
-            let [failed, succeeded] = *target.last_changes.lock();
-            failed > succeeded
-        })
-    }
-
-    /// The index of the node that has acknowledged the last change.
-    pub(super) fn last_changed(&self) -> Option<usize> {
-        let times = self.list.iter().map(|target| target.last_changes.lock()[1]);
-        times.enumerate().filter_map(|(place, time)| Some((time?, place))).max().map(|(_, place)| place)
-    }
-
-    /// Sends clients back to the node of the last change if nodes tell no roles,
-    /// since even a change that is rightly refused makes them try the next.
-    pub(super) fn return_to_last_changed(&self) {
-        let have_searched = self.leaders.are_unknowable() && self.leaders.believed().is_some();
-        if let Some(place) = self.last_changed().filter(|_| have_searched) {
-            self.leaders.hinted(place);
-        }
     }
 
     /// Forgets all operations, and takes `ops` of `load` for those that clients have performed. For a node that has been given the
@@ -488,17 +444,6 @@ mod tests {
         let nodes = nodes.map(|(id, name, port)| (id.to_owned(), NodeRoute::Net(Address::named(name, port))));
         let protocol = Protocol::load("lab2", Path::new("")).unwrap();
         Targets::new(protocol, recorder, &nodes, Duration::from_secs(1), None)
-    }
-
-    #[test]
-    fn clients_that_had_to_search_return_to_the_node_of_the_last_change() {
-        let targets = targets([("A", "A", 80), ("B", "B", 80)]);
-        targets.list[0].last_changes.lock()[1] = Some(Instant::now());
-        targets.return_to_last_changed();
-        assert_eq!(targets.leaders.believed(), None);
-        targets.leaders.hinted(1);
-        targets.return_to_last_changed();
-        assert_eq!(targets.leaders.believed(), Some(0));
     }
 
     #[test]

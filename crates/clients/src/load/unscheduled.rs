@@ -1,6 +1,5 @@
 //! The load's operations before and after its schedule. They are sent as its clients send them.
 
-use std::collections::VecDeque;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
@@ -9,15 +8,14 @@ use tokio::sync::watch;
 use super::clock::LoadClock;
 use super::plan::{Plan, Planned};
 use super::session::Session;
-use super::spec::Route;
 use super::targets::Targets;
 use histories::history::{Outcome, Value};
 use loads::{Effect, Invoke};
 
 /// The time between two attempts at an operation.
-pub(super) const RETRY_INTERVAL: Duration = Duration::from_millis(100);
+const RETRY_INTERVAL: Duration = Duration::from_millis(100);
 /// How many operations are drawn in search of a change. The mix may have none.
-const MAX_DRAWS: usize = 1_000;
+pub(super) const MAX_DRAWS: usize = 1_000;
 
 /// Performs the load's set-up, in order. An operation that fails is tried again at the next node, until `within` is over.
 ///
@@ -86,49 +84,6 @@ pub async fn write_one(
     false
 }
 
-/// Lets the first client of a load that has ended go on with its changes, until one has succeeded at each of the nodes that
-/// have `stalled`, or it `is_over`. `None` stands for any node.
-pub async fn change_on(
-    plan: &Arc<Plan>,
-    targets: &Arc<Targets>,
-    mut stalled: Vec<Option<String>>,
-    is_over: impl Fn() -> bool,
-) {
-    let Some(left) = targets.ended_clients.lock().remove(&0) else {
-        return;
-    };
-    let mut session = session(plan, targets, 0);
-    (session.stream, session.process) = left;
-    let is_meant = |stalled: &Option<String>, node: usize| {
-        stalled.as_deref().is_none_or(|id| *id == *targets.list[node].id)
-    };
-    let mut turns = VecDeque::from(targets.members());
-    while let Some(node) = turns.pop_front().filter(|_| !is_over()) {
-        if !stalled.iter().any(|it| is_meant(it, node)) {
-            continue;
-        }
-        let mut drawn = std::iter::repeat_with(|| session.stream.next_planned()).take(MAX_DRAWS);
-        // What is sent to the leader shows nothing about this node.
-        let stays = |planned: &Planned| planned.route != Route::Leader || stalled.contains(&None);
-        let Some(change) = drawn.find(|it| it.op.tests_changes(&it.value) && stays(it)) else { return };
-        let change = Planned { node, ..change };
-        // What a session is promised by its node, no other node has promised it.
-        session.begin_anew();
-        let Some(answer) = session.perform(&change, true).await else { return };
-        session.stream.completed(change, answer.outcome, &answer.value);
-        if answer.outcome == Outcome::Ok {
-            stalled.retain(|it| !is_meant(it, node));
-        } else {
-            turns.push_back(node);
-            tokio::time::sleep(RETRY_INTERVAL).await;
-        }
-    }
-    if stalled.contains(&None) {
-        targets.return_to_last_changed();
-    }
-    targets.ended_clients.lock().insert(0, (session.stream, session.process));
-}
-
 /// A client that takes away all that its node still holds.
 pub struct Drainer {
     plan: Arc<Plan>,
@@ -154,7 +109,6 @@ impl Drainer {
         // A broken node may never run out of values.
         for _ in 0..=self.targets.messages.count_added(&take.key) {
             let answer = self.session.perform(&planned, true).await;
-            self.targets.note_referral(self.place, answer.as_ref()?);
             if answer.filter(|answer| answer.outcome == Outcome::Ok && !is_over())?.value.is_nil() {
                 return Some(true);
             }

@@ -158,19 +158,17 @@ impl Processes for Local {
 
     fn is_idle(&self, node: &NodeProcess, within: Duration) -> bool {
         let all = self.processes_in(&ProcessTable::default(), node);
+        let wakes = |pid: u32| sleepers::longest_sleep(pid.cast_signed(), within).is_some();
         // A node that has ended is not idle, although none of its threads is busy.
-        !all.is_empty() && !all.iter().any(process::is_busy) && self.longest_sleep(node, within).is_none()
+        !all.is_empty()
+            && !all.iter().any(process::is_busy)
+            && !self.program_pids_in(&ProcessTable::default(), node).into_iter().any(wakes)
     }
 
     fn cpu_waits(&self, node: &NodeProcess) -> CpuWaits {
         let Some(leader) = leader(node) else { return CpuWaits::default() };
         let warden = node.lock().guard.then_some(self.shared.warden);
         CpuWaits::of([leader].into_iter().chain(list_descendants(leader)).chain(warden))
-    }
-
-    fn longest_sleep(&self, node: &NodeProcess, longest: Duration) -> Option<Duration> {
-        let pids = self.program_pids_in(&ProcessTable::default(), node).into_iter();
-        pids.filter_map(|pid| sleepers::longest_sleep(pid.cast_signed(), longest)).max()
     }
 
     fn end(&self) -> Vec<Pid> {

@@ -118,10 +118,6 @@ impl Processes for OnHosts {
         self.host(node).cpu_waits(&node.spec.id)
     }
 
-    fn longest_sleep(&self, node: &NodeProcess, longest: Duration) -> Option<Duration> {
-        self.host(node).ask(Call::LongestSleep(node.spec.id.clone(), longest)).wait().ok()?
-    }
-
     /// Kills all processes, and waits for the rest of their output.
     fn end(&self) -> Vec<i32> {
         let running = || self.hosts.iter().filter(|(name, host)| host.is_followed(name));

@@ -104,7 +104,6 @@ pub enum Call {
     /// `bool`
     IsIdle(String, Duration),
     /// `Option<Duration>`
-    LongestSleep(String, Duration),
     /// `Vec<Listener>`: all of the host. Those of this process are marked.
     Listeners(String),
     /// `u64`: a number that grows while this node and its peers exchange anything.

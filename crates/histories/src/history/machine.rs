@@ -103,6 +103,9 @@ pub enum Seen {
     /// Beside [`Seen::PowerLoss`]: under the load, files had changed at this place, which other nodes mount too and no fault reaches.
     #[doc(hidden)]
     Unreached { place: String },
+    /// Beside [`Seen::PowerLoss`]: the node has read this file afterwards.
+    #[doc(hidden)]
+    ReadBack { path: String },
     /// The segments of TCP that the node sent again while a fault was on its links.
     #[doc(hidden)]
     Retransmitted { segments: u64 },

@@ -25,6 +25,7 @@ pub mod nemesis;
 mod open;
 pub mod oversized;
 pub mod printed;
+pub mod promises;
 pub mod reader;
 pub mod recorder;
 pub mod refused;

@@ -6,6 +6,7 @@ use std::sync::Arc;
 use serde::{Deserialize, Serialize};
 
 pub use super::contract::{Agreement, Contract, Durability, Phase, Sessions, Settled, Tie};
+use super::ending::PROBE;
 use super::event::{Number, Value, Version};
 use super::impact::Impact;
 use super::machine::Harm;
@@ -181,6 +182,7 @@ pub fn single_copy_name(f: &str) -> Option<&str> {
     match f {
         "strong-read" => Some("read"),
         "session-read" | "eventual-read" | "snapshot" | "status" | "subscribe" => None,
+        _ if f.starts_with(PROBE) => None,
         _ => Some(f),
     }
 }
@@ -245,7 +247,12 @@ impl Op {
     /// Whether it is part of the load. The harness's own operations and the retries of subscribers must not count for
     /// the availability of the service.
     pub fn is_load(&self) -> bool {
-        !matches!(&*self.f, "snapshot" | "status" | "subscribe")
+        !matches!(&*self.f, "snapshot" | "status" | "subscribe") && self.probed().is_none()
+    }
+
+    /// If it is a [probe](PROBE): the operation of the load that it performs.
+    pub fn probed(&self) -> Option<&str> {
+        self.f.strip_prefix(PROBE)
     }
 
     /// Whether it writes a register or sends a message.

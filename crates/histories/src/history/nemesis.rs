@@ -157,7 +157,15 @@ pub struct Declared {
     #[doc(hidden)]
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub premises: Vec<Premise>,
-    /// The number of a director's first fault, if it is to begin any.
+    /// The kinds of fault that `[chaos]` and the director were given. Each has to happen.
+    #[doc(hidden)]
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub planned: Vec<String>,
+    /// Older histories have none.
+    #[doc(hidden)]
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub promises: Option<super::promises::Promises>,
+    /// The number of a director's first fault, in histories without `planned`.
     #[doc(hidden)]
     #[serde(skip_serializing_if = "Option::is_none")]
     pub directs_from: Option<u64>,

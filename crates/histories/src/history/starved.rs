@@ -48,7 +48,12 @@ impl History {
     /// waited longest for a CPU. A single one may delay an election; several that wait at the same time do not delay it
     /// longer. A wait of the harness delays every message and is never the nodes' fault, so all of it is added. `None`: not declared.
     pub fn elect_within_ns(&self, from_ns: u64, to_ns: u64) -> Option<u64> {
-        let declared = Duration::from_millis(self.contract.elect_within_ms?);
+        Some(self.allowed_ns(self.contract.elect_within_ms?.saturating_mul(1_000_000), from_ns, to_ns))
+    }
+
+    /// The same for any time that the nodes together may take.
+    pub fn allowed_ns(&self, declared_ns: u64, from_ns: u64, to_ns: u64) -> u64 {
+        let declared = Duration::from_nanos(declared_ns);
         let mut waited_ns: BTreeMap<Option<&str>, u64> = BTreeMap::new();
         for starved in &self.starved {
             *waited_ns.entry(starved.node.as_deref()).or_default() += starved.within(from_ns, to_ns);
@@ -56,7 +61,7 @@ impl History {
         let of_harness = Duration::from_nanos(waited_ns.remove(&None).unwrap_or(0));
         let longest = Duration::from_nanos(waited_ns.into_values().max().unwrap_or(0));
         let within = extended(declared, longest).max(declared.saturating_add(of_harness));
-        Some(u64::try_from(within.as_nanos()).unwrap_or(u64::MAX))
+        u64::try_from(within.as_nanos()).unwrap_or(u64::MAX)
     }
 }
 

@@ -199,7 +199,7 @@ fn remarks(results: &Results) -> String {
             CheckMode::ExpectedToFail => lines.push(format!("{} is violated, as expected", check.name)),
         }
     }
-    lines.extend(results.downtime.iter().chain(&results.notes).cloned());
+    lines.extend(results.downtime.iter().chain(&results.notes).cloned().chain(results.unpromised()));
     lines.push(format!("rerun: {}", results.rerun));
     lines.join("\n")
 }

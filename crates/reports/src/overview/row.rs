@@ -268,10 +268,6 @@ fn notes(results: &Results) -> Vec<String> {
     let mut notes: Vec<String> = results.downtime.iter().take(1).cloned().collect();
     if results.verdict == Verdict::Valid {
         notes.extend(results.simulated.then(|| crate::results::SIMULATED.to_owned()));
-        let crashed = results.nodes.iter().find(|node| node.exits.iter().any(|exit| exit.is_crash()));
-        notes.extend(
-            crashed.map(|node| format!("{} ended by itself: a grading counts that as a failure", node.id)),
-        );
     } else {
         notes.extend(results.notes.iter().cloned());
     }

@@ -339,7 +339,12 @@ fn troubles(results: &Results) -> String {
             tell(&what, &exit.log);
         }
     }
-    results.downtime.iter().chain(&results.notes).for_each(|note| tell(note, &[]));
+    results
+        .downtime
+        .iter()
+        .chain(&results.notes)
+        .chain(&results.unpromised())
+        .for_each(|note| tell(note, &[]));
     if out.is_empty() { out } else { format!("<section><h2>What else happened</h2>\n{out}</section>\n") }
 }
 

@@ -37,6 +37,7 @@ fn outcomes(xml: &str) -> String {
 /// A violation of a session guarantee, whose last operation is `op`.
 fn own_write_missed(op: u64) -> Violation {
     Violation {
+        premises: Vec::new(),
         kind: "missed-own-write",
         key: Some("k3".into()),
         nodes: vec!["C".into()],

@@ -20,8 +20,11 @@ fn a_valid_run() {
         availability(),
         staleness(),
     ];
-    let results = Results::build(&Run::new(&history()), checks, facts());
+    let mut results = Results::build(&Run::new(&history()), checks, facts());
     assert_eq!((results.verdict, results.exit_code), (Verdict::Valid, 0));
+    results.not_promised.truncate(1);
+    assert!(plain(&results).ends_with("\nNot promised: service under kill.\n"));
+    results.not_promised.clear();
     insta::assert_snapshot!(plain(&results), @r"
     outage · seed 42 · 3 nodes (A B C) · 14.3 s
     4 operations: 3 ok, 0 fail, 1 info (outcome unknown); 0.3 a second of 0.3 asked
@@ -73,26 +76,6 @@ fn a_valid_run() {
     Run it again with the same seed:
       harness run workloads/outage.toml --seed 42
     ");
-}
-
-#[test]
-fn a_valid_run_in_which_a_node_crashed_says_so() {
-    let verdict = |expected: bool| {
-        let mut results =
-            Results::build(&Run::new(&history()), vec![valid("convergence", json!({"keys": 8}))], facts());
-        for exit in results.nodes.iter_mut().flat_map(|node| &mut node.exits) {
-            exit.expected = expected;
-        }
-        assert_eq!(results.verdict, Verdict::Valid);
-        let text = plain(&results);
-        text.lines()
-            .skip_while(|line| !line.starts_with("VALID"))
-            .map(str::trim)
-            .collect::<Vec<_>>()
-            .join(" ")
-    };
-    assert!(verdict(false).contains("but B ended by itself: a grading counts that as a failure"));
-    assert!(!verdict(true).contains("ended by itself"));
 }
 
 #[test]

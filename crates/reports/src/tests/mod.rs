@@ -209,6 +209,7 @@ fn because(text: &str) -> Cause {
 
 fn diverged() -> Violation {
     Violation {
+ premises: Vec::new(),
         kind: "diverged",
         key: Some("k3".into()),
         nodes: vec!["B".into()],
@@ -221,6 +222,7 @@ fn diverged() -> Violation {
 
 fn diverged_runs() -> Results {
     let lost = |number: i64| Violation {
+        premises: Vec::new(),
         kind: "lost-update",
         key: None,
         nodes: Vec::new(),

@@ -61,7 +61,7 @@ pub fn takes_majority(fault: &ScheduledFault, nodes: &Roster) -> bool {
 pub const KEYS: &[Key] = &[
     key(
         "faults",
-        "the kinds to choose from; each is used once before any is repeated. With `fault` there are none by default",
+        "the kinds to choose from; each is used once before any is repeated, and a run without one of them is not valid. With `fault` there are none by default",
         kinds_schema,
     )
     .or(r#"["kill", "pause", "partition", "delay"]"#),
@@ -96,6 +96,9 @@ pub const KEYS: &[Key] = &[
 
 /// The keys of a `[[chaos.fault]]` beside its kind.
 const OWN: &[Key] = &[key("for", "how long it lasts (default: as `for` of `[chaos]` says)", lasting_schema)];
+
+/// How often a schedule is drawn in the search for one with all cards.
+const ATTEMPTS: u32 = 256;
 
 /// The longest time in `[chaos]`.
 const LONG: Duration = Duration::from_secs(86_400);
@@ -291,11 +294,45 @@ impl Chaos {
         card.lasting.unwrap_or((self.shortest, self.longest))
     }
 
-    /// Draws the faults for `seed` and adds them to `schedule`. Faults already in it count when checking for
-    /// a majority.
-    pub fn expand(&self, nodes: &Roster, load: Duration, seed: u64, schedule: &mut Vec<ScheduledFault>) {
+    pub fn kinds(&self) -> Vec<&'static str> {
+        histories::sorted(self.cards.iter().map(|card| card.kind.name))
+    }
+
+    /// Draws the faults for `seed` and adds them to `schedule`. Faults already in it count when checking for a majority. A schedule
+    /// that lacks one of the cards is drawn again. Returns the kinds of those that even the best one lacks.
+    pub fn expand(
+        &self,
+        nodes: &Roster,
+        load: Duration,
+        seed: u64,
+        schedule: &mut Vec<ScheduledFault>,
+    ) -> Vec<&'static str> {
+        let fixed = schedule.clone();
+        let mut lacking = self.draw_all(nodes, load, seed, schedule);
+        for attempt in 1..ATTEMPTS {
+            if lacking.is_empty() {
+                break;
+            }
+            let (mut other, seed) =
+                (fixed.clone(), Rng::new(seed, &format!("again/{attempt}")).below(u64::MAX));
+            let left = self.draw_all(nodes, load, seed, &mut other);
+            if left.len() < lacking.len() {
+                (lacking, *schedule) = (left, other);
+            }
+        }
+        lacking
+    }
+
+    fn draw_all(
+        &self,
+        nodes: &Roster,
+        load: Duration,
+        seed: u64,
+        schedule: &mut Vec<ScheduledFault>,
+    ) -> Vec<&'static str> {
         let end = load.saturating_sub(self.quiet);
         let mut rng = Rng::new(seed, "chaos");
+        let mut unused = Vec::from_iter(&self.cards);
         let ns = |duration: Duration| u64::try_from(duration.as_nanos()).unwrap_or(u64::MAX);
         let least = self.cards.iter().map(|card| self.lasting(card).0).min().unwrap_or_default();
         let (mut deck, mut rounds) = (Vec::new(), 0);
@@ -327,13 +364,10 @@ impl Chaos {
                 self.draw_one(card, &mut draw, at, at + lasting, schedule)
             };
             match deck.iter().enumerate().find_map(|(index, card)| Some((index, fits(card)?))) {
-                Some((index, fault)) if deck[index].takes_majority => {
-                    deck.remove(index);
-                    apart.push(fault);
-                }
                 Some((index, fault)) => {
-                    deck.remove(index);
-                    schedule.push(fault);
+                    let card = deck.remove(index);
+                    unused.retain(|other| !std::ptr::eq(*other, card));
+                    if card.takes_majority { apart.push(fault) } else { schedule.push(fault) }
                 }
                 // A join, a leave or a given target may never fit again, and must not keep the others waiting.
                 None => deck.retain(|card| !card.changes_members() && card.written.is_none()),
@@ -341,6 +375,7 @@ impl Chaos {
         }
         schedule.append(&mut apart);
         number(schedule);
+        histories::sorted(unused.into_iter().map(|card| card.kind.name))
     }
 
     /// The cards of a round. After the first one a join may become a leave, and a leave a join, as the cluster would

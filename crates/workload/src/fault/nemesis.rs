@@ -302,6 +302,7 @@ impl<W: World> Nemesis<W> {
                     self.apply_demands(epoch.elapsed());
                 }
                 Some(Message::Repair(name)) => self.repair(&name, epoch.elapsed()),
+                Some(Message::Restart) => (0..self.nodes.len()).for_each(|at| self.kill(at, epoch.elapsed())),
                 Some(Message::Heal(done)) => {
                     self.heal(epoch.elapsed());
                     self.healing = Some(done);

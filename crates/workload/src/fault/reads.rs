@@ -12,12 +12,12 @@ use std::time::SystemTime;
 use super::tree::{Root, open};
 
 /// Sets back the access time of a file. Returns whether [`was_read`] can tell anything.
-pub(super) fn watch(file: &File) -> bool {
+pub fn watch(file: &File) -> bool {
     let set_back = || file.set_times(FileTimes::new().set_accessed(SystemTime::UNIX_EPOCH)).is_ok();
     set_back() && file.read_at(&mut [0], 0).is_ok() && was_read(file) && set_back()
 }
 
-pub(super) fn was_read(file: &File) -> bool {
+pub fn was_read(file: &File) -> bool {
     file.metadata().is_ok_and(|about| about.atime() != 0)
 }
 

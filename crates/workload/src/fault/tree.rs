@@ -89,7 +89,7 @@ fn entries(roots: &[Root], is_meant: impl Fn(&Path, &Metadata) -> bool) -> io::R
     Ok(found)
 }
 
-pub(super) fn open(path: &Path, write: bool) -> io::Result<File> {
+pub fn open(path: &Path, write: bool) -> io::Result<File> {
     let opened = OpenOptions::new().read(true).write(write).custom_flags(libc::O_NOFOLLOW).open(path);
     opened.map_err(|error| io::Error::new(error.kind(), format!("{}: {error}", path.display())))
 }

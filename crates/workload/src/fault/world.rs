@@ -195,6 +195,8 @@ pub enum Message {
     Start(String),
     /// Kill a node, undo the damage to its files, and start it again.
     Repair(String),
+    /// Kill all nodes, and start them again.
+    Restart,
     /// Lift all faults, restart all nodes that are down, and reply when they have started.
     Heal(Sender<()>),
     /// End the nemesis's thread.

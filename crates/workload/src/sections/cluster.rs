@@ -261,8 +261,8 @@ pub(crate) const KEYS: &[Key] = &[
          A table in place of one has `pattern`, and may have `except`, `file` and `optional`",
         super::forbidden::schema,
     ),
-    key("limits", "what a node may use; one that exceeds `memory`, `processes`, `file` or `disk` is killed, and the run \
-         ends with exit code 4", || table_schema(LIMITS, &[])).or("{}"),
+    key("limits", "what a node may use; one that exceeds `memory`, `processes`, `file` or `disk` is killed. For `memory` that is a \
+         violation; with the others the run ends with exit code 4", || table_schema(LIMITS, &[])).or("{}"),
 ];
 
 pub(crate) const LIMITS: &[Key] = &[

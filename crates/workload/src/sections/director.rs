@@ -17,7 +17,7 @@ pub(crate) const KEYS: &[Key] = &[
     key("command", "the program: it reads an event on each line, and answers each with a list of orders", text_schema),
     key("dir", "its working directory, in which its files are found (default: the workload's folder)", text_schema),
     key("operations", "whether clients do only what it tells them", truth_schema).or("false"),
-    key("faults", "the kinds of faults that it may begin (default: none)", chaos::kinds_schema),
+    key("faults", "the kinds of faults that it begins; a run without one of them is not valid (default: none)", chaos::kinds_schema),
     key("after-heal", "how long it may go on once the load is over and all faults are healed (default: not at all)", duration_schema),
     key("timeout", "how long after an event its answer may come", duration_schema).or("10s"),
     key(

@@ -34,6 +34,7 @@ pub(super) mod needs;
 pub(super) mod networks;
 pub(super) mod nodes;
 pub(super) mod program;
+pub(super) mod promises;
 mod provision;
 pub(super) mod setup;
 mod templates;

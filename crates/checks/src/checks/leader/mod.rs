@@ -40,12 +40,12 @@ mod violation;
 use std::collections::BTreeSet;
 
 use crate::counts;
-use crate::excuses::beside_others;
 use crate::facts::reach::answers::Answers;
 use crate::facts::reach::windows::{Window, end_of_load, group, majority, of_majorities};
 use crate::facts::reach::{Reach, members};
 use crate::facts::{Facts, NodeId, membership, missed_quorum};
 use crate::findings::Findings;
+use crate::findings::proofs::beside_others;
 use crate::findings::text::{at, list};
 use crate::{Capability, Check, CheckMode, Need, Sight, Understands};
 use histories::history::hash::FastMap;
@@ -82,7 +82,7 @@ pub static LEADER: Check = Check {
             ("writes_after_a_newer_leader", deposed),
             ("windows", judged),
         ]);
-        beside_others(run, findings.conclude(facts, evidence, unknown), "two-leaders-one-term", "no-leader")
+        beside_others(findings.conclude(facts, evidence, unknown), "two-leaders-one-term", "no-leader")
     },
     loads: &[&loads::REGISTER, &loads::BROADCAST, &loads::LOG],
     understands: Understands::Anything,
@@ -113,6 +113,9 @@ fn unknown(facts: &Facts, led: &[LeaderClaim], windows: Windows) -> Option<Strin
             facts.node_name(one),
             facts.node_name(other)
         ));
+    }
+    if windows.deaf.is_some() {
+        return windows.deaf;
     }
     if let Some(talking) = windows.unseen {
         return Some(format!(
@@ -178,12 +181,12 @@ fn leaderless_for_long<'h>(facts: &Facts<'h>) -> Option<GroupInterval<'h>> {
 fn leaderless_throughout<'h>(facts: &Facts<'h>) -> Option<GroupInterval<'h>> {
     let (history, reach) = (facts.history, Reach::new(facts.history));
     let from_ns = history.phase_began_ns(Phase::Main)?;
-    let run = Window { from_ns, until_ns: end_of_load(history), group: reach.all() };
+    let run = Window { from_ns, until_ns: end_of_load(history), group: reach.all(), has_deaf: false };
     let led = answers_of_leaders(facts).map(|(op, _)| (op.invoked_ns, op.end_ns())).collect();
     leaderless(run, led).into_iter().find_map(|(from_ns, to_ns)| {
         let elect_ns = history.elect_within_ns(from_ns, to_ns)?;
         let group = group(&reach, history, from_ns, to_ns);
-        let group = majority(&reach, history, Window { from_ns, until_ns: to_ns, group })?;
+        let group = majority(&reach, history, Window { from_ns, until_ns: to_ns, group, ..run })?;
         (to_ns - from_ns > elect_ns).then(|| (reach.names(group), (from_ns, to_ns)))
     })
 }
@@ -278,6 +281,8 @@ struct Windows<'h> {
     unseen: Option<GroupInterval<'h>>,
     /// The first interval without a leader that would have been too long if nodes had not waited for a processor.
     starved: Option<GroupInterval<'h>>,
+    /// The first one without a leader beside a deaf node, in words.
+    deaf: Option<String>,
 }
 
 fn judge_windows<'h>(facts: &Facts<'h>, findings: &mut Findings<LeaderViolation<'h>>) -> Windows<'h> {
@@ -292,6 +297,12 @@ fn judge_windows<'h>(facts: &Facts<'h>, findings: &mut Findings<LeaderViolation<
     let late = |(from_ns, to_ns): &(u64, u64)| to_ns - from_ns > elect_ms.saturating_mul(1_000_000);
     for window in of_majorities(&reach, history, 1) {
         let group = || reach.names(window.group);
+        if window.has_deaf {
+            let is_late = leaderless(window, seen_leading(&answers, window)).iter().any(late);
+            found.deaf =
+                found.deaf.or(is_late.then(|| window.deaf_doubt(&reach, "none of them was seen to lead")));
+            continue;
+        }
         let mut doubtful = None;
         for quiet in leaderless(window, seen_leading(&answers, window)).into_iter().filter(long) {
             let awake = answers.awake(window.group, true, quiet.0, quiet.1).into_iter().filter(long);

@@ -116,7 +116,7 @@ impl Finding for LeaderViolation<'_> {
             }
         };
         let ops = histories::sorted(ops);
-        Violation { kind: self.kind(), key, nodes, story, cause, ops, faults, diagram: None, details: None }
+        Violation { key, nodes, cause, ops, faults, ..Violation::new(self.kind(), story) }
     }
 }
 

@@ -47,7 +47,6 @@ mod deposed;
 mod facts;
 mod judge;
 mod limit;
-mod majority;
 mod newest_first;
 mod swapped;
 mod unreplicated;
@@ -61,7 +60,6 @@ use crate::findings::messages::conclude;
 use crate::{Capability, Check, Measures, Verdict};
 use facts::{Logs, Topic};
 use histories::history::Fault;
-pub use majority::MAJORITY_WRITES;
 
 pub static LOG: Check = Check {
     name: "log",

@@ -31,10 +31,10 @@ mod unseen;
 pub mod violation;
 
 use crate::counts;
-use crate::excuses::beside_others;
 use crate::facts::quorums::DeclaredQuorums;
 use crate::facts::reach::Reach;
 use crate::findings::Findings;
+use crate::findings::proofs::beside_others;
 use crate::{Check, CheckMode, DetectedMistake, Need};
 
 pub static QUORUM: Check = Check {
@@ -69,6 +69,8 @@ pub static QUORUM: Check = Check {
                  that is"
                     .to_owned(),
             )
+        } else if windows.deaf.is_some() {
+            windows.deaf
         } else if windows.undecided_ns > 0 {
             Some(format!(
                 "for {:.1} s no write was acknowledged although W replicas could be reached, but the nodes waited for a CPU: whether \
@@ -114,7 +116,6 @@ pub static QUORUM: Check = Check {
             evidence.insert("windows".into(), windows.judged.into());
         }
         beside_others(
-            run,
             findings.conclude(facts, evidence, unknown),
             "two-values-one-version",
             "refused-with-quorum",

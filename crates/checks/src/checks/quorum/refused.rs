@@ -27,13 +27,15 @@ const MIN_WRITES: usize = 5;
 const MIN_WRITES_PER_NODE: usize = 2;
 
 /// What was judged.
-#[derive(Clone, Copy, Debug, Default)]
+#[derive(Clone, Debug, Default)]
 pub struct Windows {
     /// The number of windows in which writes had to be served.
     pub judged: u64,
     /// The total length of the others in which no write was acknowledged, because nodes waited for a CPU and may have
     /// needed that time to elect a leader, ns.
     pub undecided_ns: u64,
+    /// The first one in which none was acknowledged beside a deaf node, in words.
+    pub deaf: Option<String>,
 }
 
 /// Judges every window.
@@ -58,6 +60,12 @@ pub fn judge(
         let serving_ns = window.from_ns.saturating_add(elect_ns);
         if served(facts, serving_ns, window.until_ns) {
             found.judged += 1;
+            continue;
+        }
+        if window.has_deaf {
+            let is_long = serving_ns.saturating_add(MIN_NS) <= window.until_ns;
+            found.deaf =
+                found.deaf.or(is_long.then(|| window.deaf_doubt(reach, "no write was acknowledged")));
             continue;
         }
         let judged_before = found.judged;

@@ -73,7 +73,7 @@ impl Finding for QuorumViolation {
         };
         let ops = histories::sorted(ops);
         let key = self.key(facts).map(|key| facts.key_name(key).to_owned());
-        Violation { kind: self.kind(), key, nodes, story, cause, ops, faults, diagram: None, details: None }
+        Violation { key, nodes, cause, ops, faults, ..Violation::new(self.kind(), story) }
     }
 }
 

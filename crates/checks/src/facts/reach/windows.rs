@@ -4,14 +4,15 @@
 //! two events nothing changes. The group of a window is the largest set of nodes that were up (had answered since their
 //! start), unaffected by any fault whether or not it took effect, and connected by unaffected links in both directions.
 //!
-//! Nodes outside the group must be unable to disturb it: idle, or unable to reach any member. A node that can send but not
-//! receive, or is merely slow, may repeatedly start elections and depose the leader. A correct store need not withstand that
-//! (Howard, Abraham, *Raft does not Guarantee Liveness in the face of Network Faults*, 2020), so nothing is concluded then.
+//! Nodes outside the group must be idle, unable to reach any member, or deaf. One that is merely slow may still lead. A deaf node
+//! can send but not receive, and may depose each leader or keep the others from electing one (Howard, Abraham, *Raft does not
+//! Guarantee Liveness in the face of Network Faults*, 2020).
 //!
 //! A window ends [`MARGIN_NS`](super::MARGIN_NS) early, because a process may have died before that was detected.
 
 use super::{MARGIN_NS, NodeSet, Reach, members};
 use crate::facts::membership;
+use crate::findings::text::{at, list};
 use histories::history::{Fault, History, Maintenance, Phase};
 
 /// The search for groups is exponential, so larger clusters have no windows.
@@ -26,6 +27,22 @@ pub struct Window {
     pub until_ns: u64,
     /// Nodes that could all communicate, undisturbed by the rest.
     pub group: NodeSet,
+    /// Whether a node outside the group could send to it, but not receive.
+    pub has_deaf: bool,
+}
+
+impl Window {
+    /// The reason for `unknown` if the group did not work beside a deaf node.
+    pub fn deaf_doubt(&self, reach: &Reach, what: &str) -> String {
+        format!(
+            "from {} to {} {} could talk to each other, and {what} within `elect-within`. Another node could send to them but not \
+             receive, which Raft withstands only with pre-votes and a leader that checks its quorum; if yours need not, make this \
+             check `optional`",
+            at(self.from_ns),
+            at(self.until_ns),
+            list(&reach.names(self.group))
+        )
+    }
 }
 
 /// All windows with a group of at least `least` nodes, in time order.
@@ -37,9 +54,9 @@ pub fn windows(reach: &Reach, history: &History, least: usize) -> Vec<Window> {
         // The end of the record is no event that could have been detected late.
         let until_ns = if edge_ns == over_ns { edge_ns } else { edge_ns.saturating_sub(MARGIN_NS) };
         let group = group(reach, history, from_ns, edge_ns);
-        let window = Window { from_ns, until_ns, group };
         let fits = group.count_ones() as usize >= least && from_ns < until_ns;
-        (fits && undisturbed(reach, window)).then_some(window)
+        let has_deaf = fits.then(|| has_deaf(reach, group, from_ns, until_ns))??;
+        Some(Window { from_ns, until_ns, group, has_deaf })
     });
     found.collect()
 }
@@ -48,7 +65,7 @@ pub fn windows(reach: &Reach, history: &History, least: usize) -> Vec<Window> {
 pub fn majority(
     reach: &Reach,
     history: &History,
-    Window { from_ns, until_ns, group }: Window,
+    Window { from_ns, until_ns, group, .. }: Window,
 ) -> Option<NodeSet> {
     let is_member =
         |node: &usize| membership::was_member(history, reach.names[*node], from_ns, until_ns) == Some(true);
@@ -143,14 +160,15 @@ fn largest(among: NodeSet, apart: &[NodeSet]) -> NodeSet {
     if with.count_ones() >= without.count_ones() { with } else { without }
 }
 
-fn undisturbed(reach: &Reach, window: Window) -> bool {
-    let (from_ns, until_ns) = (window.from_ns.saturating_add(MARGIN_NS), window.until_ns.saturating_sub(1));
-    let outside = reach.all() & !window.group;
-    if outside != 0 && from_ns >= until_ns {
-        return false;
-    }
-    members(outside).all(|outside| {
-        let unheard = |inside| reach.is_cut(outside, inside, from_ns, until_ns);
-        reach.is_idle(outside, from_ns, until_ns) || members(window.group).all(unheard)
+/// Whether a node outside `group` is deaf. `None`: one of them may take part.
+fn has_deaf(reach: &Reach, group: NodeSet, from_ns: u64, until_ns: u64) -> Option<bool> {
+    let (from_ns, until_ns) = (from_ns.saturating_add(MARGIN_NS), until_ns.saturating_sub(1));
+    let is_cut = |from, to| from_ns < until_ns && reach.is_cut(from, to, from_ns, until_ns);
+    members(reach.all() & !group).try_fold(false, |has_deaf, outside| {
+        let is_idle = from_ns < until_ns && reach.is_idle(outside, from_ns, until_ns);
+        match is_idle || members(group).all(|inside| is_cut(outside, inside)) {
+            true => Some(has_deaf),
+            false => members(group).all(|inside| is_cut(inside, outside)).then_some(true),
+        }
     })
 }

@@ -18,6 +18,7 @@ pub fn of_stores() -> impl Iterator<Item = &'static Check> {
         "forbidden-lines",
         "assertions",
         "served",
+        "service",
         "always-served",
         "local-writes",
         "elections",
@@ -65,6 +66,14 @@ impl Build {
     pub fn tie(mut self, rule: &str) -> Self {
         self.contract =
             self.contract.replace("\"durability\"", &format!("\"tie\":\"{rule}\",\"durability\""));
+        self
+    }
+
+    /// Declares these promises. A history without any is judged as one of an earlier version.
+    pub fn promising(mut self, promises: serde_json::Value) -> Self {
+        let mut run: serde_json::Value = serde_json::from_str(&self.contract).unwrap();
+        run["promises"] = promises;
+        self.contract = run.to_string();
         self
     }
 

@@ -368,8 +368,8 @@ fn errors_of_a_node_that_refuses_operations_are_quoted() {
         unserved(&checks::Run::new(&build.event(5_001, "logged", Some(node), value).parse())).concat()
     };
     let [own, of_another] = [told("A"), told("B")];
-    assert!(own.contains("`write` (A's log says at 5.001 s: TypeError: no clock), although"), "{own}");
-    assert!(of_another.contains("`write`, although"), "{of_another}");
+    assert!(own.contains("`write` (A's log says at 5.001 s: TypeError: no clock) outside faults"), "{own}");
+    assert!(of_another.contains("`write` outside faults"), "{of_another}");
 }
 
 /// Facts about one value, read from the history without the checks.

@@ -46,7 +46,7 @@ fn a_node_has_stopped_only_if_it_leaves_requests_waiting_to_the_end() {
         [write(10, "B"), waits(write(100, "B"), 5100), waits(write(5200, "B"), 10_200), write(10_300, "B")];
     assert_eq!([judged("served", &ops), judged("served", &ops[..2])], ["valid", "valid"]);
     assert_eq!(judged("served", &ops[..3]), "stopped-serving");
-    assert_eq!(found(&with(cut(), &ops[..3]).judge("served")), "unknown");
+    assert_eq!(found(&with(cut(), &ops[..3]).judge("served")), "valid", "it may still be recovering");
 }
 
 #[test]
@@ -66,7 +66,7 @@ fn timeouts_on_a_busy_machine_prove_nothing() {
     for node in [Some("C"), None] {
         let busy = history("disk").event(10_200, "starved", node, r#"{"waited_ms":9000,"watched_ms":10100}"#);
         let busy = with(busy, &ops);
-        assert_eq!([found(&busy.judge("served")), found(&busy.judge("always-served"))], ["unknown"; 2]);
+        assert_eq!([found(&busy.judge("served")), found(&busy.judged("always-served"))], ["unknown"; 2]);
     }
     assert_eq!(judged("always-served", &ops), "unserved");
 }

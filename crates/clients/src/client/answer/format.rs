@@ -143,6 +143,8 @@ impl AnswerFormat {
                 let optional = matches!(purpose, Purpose::Snapshot | Purpose::Status | Purpose::Read);
                 let unsupported = optional && status.is_lasting();
                 let failed = Answer::broken(Outcome::Fail, asked, message());
+                let is_named = rule.is_some() || REDIRECTS.contains(&status.as_http());
+                let failed = if is_named { failed.refusal() } else { failed };
                 Answer { unsupported, status: Some(status.as_http()), ..failed }
             }
             Meaning::Info => Answer::broken(Outcome::Info, asked, message()),

@@ -83,9 +83,10 @@ impl Client for MaelstromClient {
                     Answer::ok(without_zeros(steps, nodes, place), None)
                 }
                 Reply::Ok(output) => Answer::ok(output.unwrap_or_else(|| value.clone()), None),
-                Reply::Error { text, is_definite } => {
-                    Answer::broken(if is_definite { Outcome::Fail } else { open }, value, text)
+                Reply::Error { text, is_definite: true } => {
+                    Answer::broken(Outcome::Fail, value, text).refusal()
                 }
+                Reply::Error { text, .. } => Answer::broken(open, value, text),
                 Reply::Malformed(why) => refuse(format!("the reply has the wrong form: {why}")),
                 Reply::Mismatched(why) => Answer {
                     fields: Some(serde_json::json!({ MISMATCHED: why }).to_string()),

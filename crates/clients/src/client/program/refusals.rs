@@ -33,6 +33,8 @@ pub(super) fn look_for_value(programs: &Programs, input: &Value) -> Arc<Sought> 
 pub(super) fn mark(value: &Sought, answer: &mut Answer) {
     let is_confirmed = value.was_seen() || answer.error.as_deref() == Some(STALE_TOKEN);
     if answer.outcome == Outcome::Fail && !is_confirmed {
-        answer.fields = Some(serde_json::json!({ UNCONFIRMED: true }).to_string());
+        let mut fields = answer.parsed_fields().unwrap_or_default();
+        fields[UNCONFIRMED] = true.into();
+        answer.fields = Some(fields.to_string());
     }
 }

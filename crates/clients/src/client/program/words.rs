@@ -146,6 +146,10 @@ pub(super) fn interpret(
         output.map(Value::from_json).filter(|output| output != request.value).map(Box::new);
     if json["type"] == "fail" {
         answer.hints.extend(node_named(&json["leader"], nodes)?.map(str::to_owned));
+        // Any error of a read is a `fail`. Of a change, the program has to know that the node has refused it.
+        if operation.spec.is_some_and(|op| op.mutates() || op.may_fail || !answer.hints.is_empty()) {
+            answer = answer.refusal();
+        }
     }
     Ok(answer)
 }

@@ -215,9 +215,6 @@ impl Agent {
                 json(self.running.cluster(&name)?.state(&name) == Some(NodeState::Stopped))
             }
             Call::IsIdle(name, within) => json(self.running.cluster(&name)?.is_idle(&name, within)),
-            Call::LongestSleep(name, longest) => {
-                json(self.running.cluster(&name)?.longest_sleep(&name, longest))
-            }
             Call::Listeners(name) => json(listeners(&name)),
             Call::Talk(name, rules) => json(self.talk.lock().count(&rules, &listeners(&name))),
             Call::Guard { rules, delays } => {

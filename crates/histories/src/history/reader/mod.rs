@@ -23,7 +23,7 @@ use std::path::Path;
 use self::line::{Names, Process, RunLine};
 use self::operations::Operations;
 #[doc(hidden)]
-pub use self::operations::{STALE_TOKEN, UNCONFIRMED};
+pub use self::operations::{REFUSAL, STALE_TOKEN, UNCONFIRMED};
 pub use self::problem::{MAX_LINE, Problem, ReadError};
 use super::assertion::{self, Assertions};
 use super::machine::{self, MachineEvidence};
@@ -81,6 +81,9 @@ pub struct Observed {
     /// The indices of the writes that are marked [`UNCONFIRMED`].
     #[doc(hidden)]
     pub unconfirmed: BTreeSet<u64>,
+    /// The indices of the operations that are marked as a [`REFUSAL`].
+    #[doc(hidden)]
+    pub refusals: BTreeSet<u64>,
 }
 
 /// As [`read`], with what faults did to machines.
@@ -229,7 +232,12 @@ impl Reader {
         operations.versions.finish(&mut history);
         (
             history,
-            Observed { mismatches: operations.mismatches, unconfirmed: operations.unconfirmed, ..observed },
+            Observed {
+                mismatches: operations.mismatches,
+                unconfirmed: operations.unconfirmed,
+                refusals: operations.refusals,
+                ..observed
+            },
         )
     }
 }

@@ -15,6 +15,8 @@ use crate::history::syntax::line::Details;
 
 /// The member of a failed write's recorded `fields` which says that the client program may have failed it by itself.
 pub const UNCONFIRMED: &str = "/unconfirmed";
+/// The member of `fields` that marks a `fail` as a refusal that the protocol names, as opposed to an error.
+pub const REFUSAL: &str = "/refusal";
 /// The error by which a client says that the resource has refused a write for its fencing token.
 pub const STALE_TOKEN: &str = "stale-token";
 
@@ -27,6 +29,7 @@ pub(super) struct Operations {
     pub(super) versions: Detector,
     pub(super) mismatches: BTreeMap<u64, String>,
     pub(super) unconfirmed: BTreeSet<u64>,
+    pub(super) refusals: BTreeSet<u64>,
 }
 
 impl Operations {
@@ -121,10 +124,10 @@ impl Operations {
         op.error = line.name("error", details.error, names)?;
         let (index, counts) = (op.index, op.is_ok() || &*line.f == "snapshot");
         let mismatch = if op.is_ok() { None } else { mismatch(line, details.fields, op.error.as_deref())? };
-        if op.outcome == Outcome::Fail
-            && details.fields.pick([UNCONFIRMED]).is_some_and(|[mark]| !mark.is_null())
-        {
-            self.unconfirmed.insert(index);
+        if op.outcome == Outcome::Fail {
+            let [unconfirmed, refusal] = details.fields.pick([UNCONFIRMED, REFUSAL]).unwrap_or_default();
+            self.unconfirmed.extend((!unconfirmed.is_null()).then_some(index));
+            self.refusals.extend((!refusal.is_null()).then_some(index));
         }
         if let Some(raw) = line.text("raw", details.raw)? {
             let end = if history.not_understood.len() < MAX_NOT_UNDERSTOOD { raw.len() } else { 0 };

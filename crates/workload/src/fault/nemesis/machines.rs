@@ -313,7 +313,7 @@ impl<W: World> Nemesis<W> {
     }
 
     /// No demand keeps the node down, so it is started again once it has ended.
-    fn kill(&mut self, at: usize, now: Duration) {
+    pub(super) fn kill(&mut self, at: usize, now: Duration) {
         let (node, order) = (&self.nodes[at], NodeSignal::End(HowDown::Kill));
         if node.alive
             && node.ending.is_none()

@@ -3,8 +3,8 @@
 use super::common::errors;
 use super::{Because, Entry};
 use crate::Run;
-use histories::history::Op;
 use histories::history::nemesis::Premise;
+use histories::history::{Op, Phase};
 
 pub(super) fn entries(run: &Run) -> Vec<Entry> {
     // Where others may write too, keys and messages get a prefix.
@@ -18,7 +18,7 @@ pub(super) fn entries(run: &Run) -> Vec<Entry> {
             && op.key.as_deref().is_none_or(|key| is_same(key, &request.key))
             && request.value.as_ref().is_none_or(|value| is_same(&op.input().plain(), value))
     };
-    let settle_ns = super::ending::began_ns(run.history).unwrap_or(u64::MAX);
+    let settle_ns = run.history.phase_began_ns(Phase::Settle).unwrap_or(u64::MAX);
     let entry = |what: &String| {
         let requests = || run.premises.iter().filter(|request| request.what == *what);
         let ops = run.history.ops.iter().take_while(|op| op.invoked_ns < settle_ns);

@@ -234,7 +234,7 @@ impl NodeMachines {
         else {
             return;
         };
-        let written = self.written(&evidence.node);
+        let written = tree::readable(&machine.roots).unwrap_or_default().files;
         let watched =
             files.iter().filter(|file| !file.values.is_empty()).filter_map(|LostBytes { path, .. }| {
                 let (found, _) = written

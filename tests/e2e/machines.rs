@@ -88,7 +88,7 @@ fn a_power_loss_is_a_reboot_and_a_kill_is_not() {
     ended.expect_code(0);
     let text = std::fs::read_to_string(lab.folder().join("nodes/B/boots")).unwrap();
     let (ids, objects): (Vec<&str>, Vec<&str>) = text.lines().filter_map(|line| line.split_once(' ')).unzip();
-    assert_eq!(objects, ["0", "0", "3"]);
+    assert_eq!(objects, ["0", "0", "3", "6"], "the run ends with a restart");
     assert!(ids[0] != ids[1] && ids[1] == ids[2] && ids[0].len() == ids[1].len(), "{text}");
 }
 

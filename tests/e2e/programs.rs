@@ -280,7 +280,7 @@ fn serves(load: &[&str], checks: &[&str], asked: &str) {
     run(&lab, &sets).expect_code(0);
     let events = events(&lab);
     let done = events.iter().filter(|event| event["type"] == "ok").filter_map(|event| event["f"].as_str());
-    assert_eq!(histories::sorted(done).join(" "), asked);
+    assert_eq!(histories::sorted(done.map(|f| f.trim_start_matches("probe:"))).join(" "), asked);
     let of_clients = |event: &&Json| event["type"] == "invoke";
     assert!(events.iter().filter(of_clients).all(|event| asked.contains(event["f"].as_str().unwrap())));
 }

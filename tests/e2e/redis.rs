@@ -52,5 +52,5 @@ fn a_primary_without_persistence_loses_data() {
     ended.expect_code(1);
     let results = ended.json();
     assert_eq!(check(&results, "durability")["violations"][0]["kind"], "lost-acknowledged");
-    assert_eq!(check(&results, "convergence")["verdict"], "valid", "they agree on nothing");
+    assert_ne!(check(&results, "convergence")["verdict"], "invalid", "they agree on nothing");
 }

@@ -11,9 +11,9 @@ fn cut_off(name: &'static str, node: String) -> Spec {
     spec.fault("1s", "2500ms", "partition = [[\"A\", \"C\"], [\"B\"]]")
 }
 
-/// A correct node that retries only every 3 s, one write at a time.
+/// A correct node that retries only every 1.5 s, one write at a time.
 fn slow(name: &'static str, more: &[&str]) -> (Lab, Ended) {
-    let node = format!("{} --retry 3", python("retries_slowly.py"));
+    let node = format!("{} --retry 1.5", python("retries_slowly.py"));
     cut_off(name, node).run_with(&[&["--json", "--quiet"], more].concat())
 }
 

@@ -320,6 +320,12 @@ impl Session {
         let answer = self.ask(first, &asked, targets.timeout).await?;
         let (place, mut answer) = self.redirect(planned, (first, answer), &asked, began, |_, _| {}).await;
         targets.name_leader(place, &mut answer);
+        // Only a client that follows the redirect could tell whether it is served.
+        if answer.status.is_some_and(|it| it / 100 == 3)
+            && answer.hints.iter().all(|it| targets.place_of(it).is_none())
+        {
+            answer.raw = Some(answer.hints.concat());
+        }
         let answer = judge(answer);
         targets.recorder.complete(
             RecordedRequest { f: &f, node: targets.recorded_node(place), ..asked },

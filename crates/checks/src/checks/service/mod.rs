@@ -26,7 +26,7 @@ use crate::promises::duty::{Duty, recovery_ns};
 use crate::promises::{finals, leader_advice, may_end_so, performed};
 use crate::{Check, CheckResult, Run, counts};
 use histories::history::promises::{ALL_FAULTS, Servers, Service};
-use histories::history::{History, Op};
+use histories::history::{History, Op, Phase};
 
 pub static SERVICE: Check = Check {
     name: "service",
@@ -37,7 +37,7 @@ pub static SERVICE: Check = Check {
     must_see: &[],
     silences: &["failed", "unserved", "stopped-serving"],
     of_whole_run: true,
-    counted: &[("owed", "operation that was owed", "operations that were owed")],
+    counted: &[("owed", "operation", "operations")],
     check,
     ..Check::OF_ANY_LOAD
 };
@@ -70,6 +70,9 @@ fn check(run: &Run) -> CheckResult {
         }
         count = count.max(owed.len());
     }
+    let settle_ns = history.phase_began_ns(Phase::Settle).unwrap_or(u64::MAX);
+    let late = history.ops.iter().rev().take_while(|op| op.invoked_ns >= settle_ns);
+    count += late.filter(|op| op.is_ok() && (op.is_load() || op.probed().is_some())).count();
     proofs.conclude(counts([("owed", count as u64)]))
 }
 

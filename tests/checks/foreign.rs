@@ -313,13 +313,14 @@ fn errors_in_a_file_have_the_line_and_the_expectation() {
 
 #[test]
 fn the_search_respects_its_budget() {
-    // Every order of 14 concurrent enqueues is possible, but none explains the last dequeue.
+    // Every order of 14 concurrent enqueues is possible, but none explains the last dequeue. One value repeats, so this takes a search.
     let mut text = String::new();
     for process in 0..14 {
-        text += &format!("{{:process {process} :type :invoke :f :enqueue :key \"k\" :value {process}}}\n");
+        text +=
+            &format!("{{:process {process} :type :invoke :f :enqueue :key \"k\" :value {}}}\n", process % 13);
     }
     for process in 0..14 {
-        text += &format!("{{:process {process} :type :ok :f :enqueue :key \"k\" :value {process}}}\n");
+        text += &format!("{{:process {process} :type :ok :f :enqueue :key \"k\" :value {}}}\n", process % 13);
     }
     text += "{:process 0 :type :invoke :f :dequeue :key \"k\" :value nil}\n";
     text += "{:process 0 :type :ok :f :dequeue :key \"k\" :value 99}\n";

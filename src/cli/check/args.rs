@@ -92,7 +92,7 @@ pub struct Args {
     /// Judge only the final reads of a counter, a set or a broadcast, whose replicas may lag until then
     #[arg(long, conflicts_with_all = ["level", "assume", "ladder"])]
     pub(super) eventual: bool,
-    /// Also show the hierarchy of consistency levels for histories recorded by harness
+    /// Decide the whole hierarchy of consistency levels, also for histories recorded by harness
     #[arg(long)]
     pub(super) ladder: bool,
     /// How long the checks of a file may search for an order before the verdict is "unknown", and how long a checker may run

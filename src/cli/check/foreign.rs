@@ -7,9 +7,9 @@ use serde_json::{Map, Value as Json, json};
 use super::file_results::{FileResults, rung_json};
 use super::{Args, Input};
 use checks::models::{Initial, Model};
-use checks::operations::Operations;
+use checks::operations::{Operations, Rung};
 use checks::plain::CheckOptions;
-use checks::{Check, Verdict, start};
+use checks::{Check, Verdict, ladder, start};
 use histories::history::History;
 use histories::history::calls::Calls;
 use histories::history::import::{self, Format};
@@ -119,11 +119,16 @@ impl Foreign {
 
     /// Adds what is checked if no check is named: the ladder and the check for the kind of object, or the only check of
     /// objects that have no model.
-    pub(super) fn add_usual(&self, judged: &mut FileResults, style: &Style) -> Result<(), String> {
+    pub(super) fn add_usual(
+        &self,
+        args: &Args,
+        judged: &mut FileResults,
+        style: &Style,
+    ) -> Result<(), String> {
         if let Some(check) = self.operations.check_without_model() {
             return self.add_checks(&[check], judged, style);
         }
-        let of_ladder = self.add_ladder(judged, style)?;
+        let of_ladder = self.add_ladder(args, judged, style)?;
         // This finds violations that do not depend on the order of operations, such as an element listed twice in a set.
         // If its verdict is unknown, that of the ladder stands.
         self.add_checks(self.operations.check_of_object().as_slice(), judged, style)?;
@@ -146,8 +151,14 @@ impl Foreign {
     }
 
     /// Checks all levels of the ladder and adds the result. Returns the verdict of the strongest level.
-    pub(super) fn add_ladder(&self, judged: &mut FileResults, style: &Style) -> Result<Verdict, String> {
-        let levels = self.operations.levels().map_err(|why| self.unsuitable(&why))?;
+    pub(super) fn add_ladder(
+        &self,
+        args: &Args,
+        judged: &mut FileResults,
+        style: &Style,
+    ) -> Result<Verdict, String> {
+        let climb = if args.ladder { ladder::climb } else { ladder::glance };
+        let levels = self.operations.levels(climb).map_err(|why| self.unsuitable(&why))?;
         if let Some(why) = levels.note {
             judged.more.insert("note".into(), json!(why));
         }
@@ -157,6 +168,10 @@ impl Foreign {
             self.operations.options.model,
             style,
         ));
+        let is_open = |rung: &Rung| rung.verdict == Verdict::Unknown && rung.name != "eventual";
+        if !args.ladder && levels.rungs.iter().skip(1).any(is_open) {
+            judged.remark("--ladder takes the time to decide the weaker levels.".to_owned(), style);
+        }
         judged.more.insert("ladder".into(), levels.rungs.iter().map(rung_json).collect());
         judged.more.insert("strongest".into(), json!(levels.strongest));
         judged.found.model = self.operations.options.model;

@@ -151,9 +151,9 @@ pub(super) fn judge(args: &Args, file: &Input) -> Result<FileResults, String> {
     judged.more = foreign.facts();
     foreign.add_checks(&of_operations, &mut judged, &style)?;
     if args.check.is_empty() && !is_run {
-        foreign.add_usual(&mut judged, &style)?;
+        foreign.add_usual(args, &mut judged, &style)?;
     } else if args.ladder {
-        foreign.add_ladder(&mut judged, &style)?;
+        foreign.add_ladder(args, &mut judged, &style)?;
     }
     if !is_run {
         foreign.add_start(&mut judged, &style);

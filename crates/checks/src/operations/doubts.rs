@@ -3,7 +3,7 @@
 
 use super::blind;
 use crate::Verdict;
-use crate::ladder::{self, Ladder, LevelResult};
+use crate::ladder::{Ladder, LevelResult};
 use crate::models::{Ambiguity, Model};
 use crate::plain::{self, CheckOptions, PlainCheck, PlainResult};
 use histories::history::calls::{Call, Calls, OPEN, ValueId};
@@ -129,6 +129,7 @@ impl Doubts {
     pub(super) fn of_ladder(
         &self,
         ladder: &mut Ladder,
+        climb: super::Climb,
         calls: &Calls,
         options: &CheckOptions,
     ) -> Result<Option<&'static str>, String> {
@@ -140,7 +141,7 @@ impl Doubts {
             if !ladder.rungs.iter().any(|rung| doubt.concerns(rung.verdict)) {
                 continue;
             }
-            let other = ladder::climb(doubt.calls.as_ref().unwrap_or(calls), &doubt.options(options))?;
+            let other = climb(doubt.calls.as_ref().unwrap_or(calls), &doubt.options(options))?;
             if doubt.concerns(Verdict::Valid) && ladder.doubt(&other, doubt.why) {
                 reasons.push(doubt.why);
             }

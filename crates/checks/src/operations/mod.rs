@@ -22,6 +22,9 @@ pub fn find(name: &str) -> Option<&'static Check> {
     find_of_operations(name).or_else(|| crate::find(maelstrom::find(name)?.name))
 }
 
+/// [`ladder::climb`] or [`ladder::glance`].
+pub type Climb = fn(&Calls, &CheckOptions) -> Result<ladder::Ladder, String>;
+
 /// A history of operations, with its model and the other meanings that it may have.
 pub struct Operations {
     pub calls: Calls,
@@ -87,10 +90,10 @@ impl Operations {
     ///
     /// # Errors
     /// The history has no model, or the check of a level cannot judge it.
-    pub fn levels(&self) -> Result<Levels, String> {
+    pub fn levels(&self, climb: Climb) -> Result<Levels, String> {
         self.model.clone()?;
-        let mut ladder = ladder::climb(&self.calls, &self.options)?;
-        let note = self.doubts.of_ladder(&mut ladder, &self.calls, &self.options)?;
+        let mut ladder = climb(&self.calls, &self.options)?;
+        let note = self.doubts.of_ladder(&mut ladder, climb, &self.calls, &self.options)?;
         let (verdict, strongest) = (ladder.verdict(), ladder.strongest());
         let failed = ladder.failure().map(|(rung, _)| rung.name);
         let rung = |level: ladder::LevelResult| {

@@ -18,10 +18,16 @@
 //! behind forever. Most finite histories can neither prove nor refute it, and the verdict is then `unknown`; see
 //! [`EVENTUAL`](super::levels::EVENTUAL).
 
+use std::time::Duration;
+
 use super::Verdict;
+use super::budget::Budget;
 use super::models::Model;
 use super::plain::{self, CheckOptions, PlainCheck, PlainResult};
 use crate::history::calls::Calls;
+
+/// The most operations on which a [`glance`] checks the weaker levels.
+const MAX_GLANCED: usize = 1_000;
 
 /// A level, and the level that implies it directly.
 #[derive(Clone, Copy, Debug)]
@@ -137,13 +143,25 @@ fn above(name: &str) -> impl Iterator<Item = &'static str> {
 /// # Errors
 /// If a level's check cannot judge this history.
 pub fn climb(calls: &Calls, options: &CheckOptions) -> Result<Ladder, String> {
-    climb_with(plain::find, calls, options)
+    // A quarter of the time that is left stays for the levels below.
+    climb_with(plain::find, calls, options, |_| Some(options.budget.within(options.budget.left() / 4 * 3)))
+}
+
+/// As [`climb`], for those who want the strongest level: it gets the whole budget. The others get no time to search, and in a long
+/// history are not checked.
+///
+/// # Errors
+/// As [`climb`].
+pub fn glance(calls: &Calls, options: &CheckOptions) -> Result<Ladder, String> {
+    let lower = (calls.calls.len() <= MAX_GLANCED).then(|| options.budget.within(Duration::ZERO));
+    climb_with(plain::find, calls, options, |level| level.above.map_or(Some(options.budget), |_| lower))
 }
 
 fn climb_with(
     find: impl Fn(&str) -> Option<&'static PlainCheck>,
     calls: &Calls,
     options: &CheckOptions,
+    budget_of: impl Fn(&Level) -> Option<Budget>,
 ) -> Result<Ladder, String> {
     let mut ladder = Ladder { rungs: Vec::new(), not_for_model: Vec::new() };
     for level in LEVELS {
@@ -166,9 +184,10 @@ fn climb_with(
             });
             continue;
         }
-        // Reserve time for the levels below.
-        let budget = options.budget.within(options.budget.left() / 4 * 3);
-        let answer = plain::judge(check, calls, &CheckOptions { budget, ..options.clone() })?;
+        let answer = match budget_of(&level) {
+            Some(budget) => plain::judge(check, calls, &CheckOptions { budget, ..options.clone() })?,
+            None => PlainResult::unknown("not checked"),
+        };
         if answer.verdict == Verdict::Invalid {
             for rung in ladder.rungs.iter_mut().filter(|rung| rung.verdict == Verdict::Unknown) {
                 if above(level.name).any(|name| name == rung.name) {
@@ -222,7 +241,8 @@ mod tests {
             Some(stub(LEVELS[at].name, verdict))
         };
         let options = CheckOptions { model: Some(Model::Register), ..CheckOptions::default() };
-        climb_with(find, &Calls::new(), &options).unwrap_or_else(|why| panic!("{why}"))
+        climb_with(find, &Calls::new(), &options, |_| Some(options.budget))
+            .unwrap_or_else(|why| panic!("{why}"))
     }
 
     fn results(verdicts: &str) -> (String, String, Option<&'static str>) {
@@ -288,7 +308,9 @@ mod tests {
             (name == "causal").then(|| stub("causal", Some(Verdict::Valid)))
         };
         let options = CheckOptions { model: Some(Model::Queue), ..CheckOptions::default() };
-        let Ok(ladder) = climb_with(find, &Calls::new(), &options) else { panic!("it can be climbed") };
+        let Ok(ladder) = climb_with(find, &Calls::new(), &options, |_| Some(options.budget)) else {
+            panic!("it can be climbed")
+        };
         assert!(ladder.rungs.is_empty());
         assert_eq!(ladder.not_for_model, ["causal"]);
         assert_eq!(ladder.verdict(), Verdict::Unknown);

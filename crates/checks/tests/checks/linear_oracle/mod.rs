@@ -147,7 +147,12 @@ fn history(model: Model, draws: &[Draw], distinct: bool) -> Vec<Small> {
             if writes > 3 {
                 (f, input, output) = ("read", Value::Nil, int(draw.a + 1));
             }
-        } else if distinct && f == "read" && draw.b > 0 {
+        } else if distinct && f == "remove" {
+            f = "add";
+        } else if distinct && f == "enqueue" {
+            (input, output) = (int(writes), int(writes));
+            writes += i64::from(draw.outcome != Outcome::Fail);
+        } else if distinct && f == "read" && draw.b > 0 && model != Model::Set {
             output = int(draw.a + 1);
         }
         let position = |end| ends.iter().position(|found| *found == (found.0, at, end)).unwrap() as u32;
@@ -403,7 +408,7 @@ fn compare(model: Model, distinct: bool, search_only: bool, cases: u32) -> (u32,
                     history
                 );
             }
-            if distinct && !search_only {
+            if distinct && !search_only && model == Model::Register {
                 prop_assert!(failure.proof.len() <= 4);
             }
         }
@@ -488,11 +493,19 @@ fn search_counter(size: Size) {
 }
 
 fn search_set(size: Size) {
-    both_occur(size, Model::Set, false, false);
+    both_occur(size, Model::Set, false, true);
 }
 
 fn search_queue(size: Size) {
-    both_occur(size, Model::Queue, false, false);
+    both_occur(size, Model::Queue, false, true);
+}
+
+fn sets_that_only_grow(size: Size) {
+    both_occur(size, Model::Set, true, false);
+}
+
+fn queues_of_distinct_values(size: Size) {
+    both_occur(size, Model::Queue, true, false);
 }
 
 fn search_mutex(size: Size) {
@@ -554,5 +567,7 @@ in_both_tiers!(
     search_counter,
     search_set,
     search_queue,
+    sets_that_only_grow,
+    queues_of_distinct_values,
     search_mutex
 );

@@ -14,7 +14,7 @@ pub struct Judgement {
     pub verdict: Verdict,
     pub reason: Option<String>,
     pub keys: usize,
-    /// Number of objects judged by the fast algorithm.
+    /// Number of objects judged without a search.
     pub keys_by_zones: usize,
     pub keys_invalid: usize,
     /// Number of objects left undecided because another one proved the history invalid.
@@ -42,6 +42,12 @@ pub struct Failure {
     pub story: String,
 }
 
+impl Failure {
+    pub(super) fn minimal(proof: Vec<u32>, story: String) -> Self {
+        Failure { key: Value::Nil, proof, minimal: true, context: Vec::new(), states: Vec::new(), story }
+    }
+}
+
 pub(super) enum KeyVerdict {
     Legal,
     Unknown(String),
@@ -49,4 +55,5 @@ pub(super) enum KeyVerdict {
     Undecided,
     Conflict(zones::Conflict),
     Stuck(DeadEnd),
+    Proven(Failure),
 }

@@ -1,8 +1,9 @@
 //! Linearizability: each operation appears to take effect at one moment between its invocation and its completion
 //! (Herlihy & Wing 1990).
 //!
-//! Chooses one of two algorithms for each key: [`zones`] for registers with distinct written values, O(n log n);
-//! [`search`] for everything else. Keys are judged separately if the model allows it, in parallel on all cores. Every
+//! Chooses an algorithm for each key. [`zones`] for registers with distinct written values, [`sets`] for sets that only grow and
+//! [`queues`] for queues with distinct values take O(n log n); [`search`] is for everything else.
+//! Keys are judged separately if the model allows it, in parallel on all cores. Every
 //! invalid verdict comes with a [`Failure`], a minimal set of operations that proves it ([`proof`]).
 
 mod check;
@@ -15,8 +16,10 @@ mod options;
 pub mod program;
 mod proof;
 mod prover;
+mod queues;
 mod relax;
 mod search;
+mod sets;
 mod steps;
 mod supply;
 mod sweep;
@@ -33,12 +36,13 @@ pub use check::{LINEARIZABILITY, observations};
 pub use timeline::{order_until_impossible, picture, timeline};
 
 use self::judgement::KeyVerdict;
-use self::options::{machine, register_functions};
+use self::options::{Object, machine, register_functions};
 use self::search::{FIRST_STEPS, STEP_GROWTH, SearchResult};
 use self::sweep::Limits;
 use self::zones::{RegisterFunctions, Scratch, Zones};
 use super::Verdict;
 use super::machine::{Machine, SearchOp};
+use super::models::Model;
 use crate::history::Value;
 use crate::history::calls::Calls;
 
@@ -111,8 +115,9 @@ fn judge_keys<'a>(
         let round = Round { calls, options, steps, steps_taken, proven: proven.as_ref() };
         let results = round.judge(&left, part)?;
         let undecided = |(_, verdict, _): &KeyResult| matches!(verdict, KeyVerdict::Undecided);
-        let is_proof =
-            |(_, verdict, _): &KeyResult| matches!(verdict, KeyVerdict::Conflict(_) | KeyVerdict::Stuck(_));
+        let is_proof = |(_, verdict, _): &KeyResult| {
+            matches!(verdict, KeyVerdict::Conflict(_) | KeyVerdict::Stuck(_) | KeyVerdict::Proven(_))
+        };
         let over = results.iter().any(is_proof) || !results.iter().any(undecided);
         left = results.iter().filter(|result| undecided(result)).map(|(key, ..)| *key).collect();
         all.extend(results.into_iter().filter(|result| over || !undecided(result)));
@@ -207,6 +212,21 @@ impl<'a> KeyJudge<'a> {
                 Zones::Conflict(conflict) => return Ok((KeyVerdict::Conflict(conflict), true)),
                 Zones::NotDistinct => {}
             }
+        }
+        let Round { calls, options, .. } = *self.round;
+        let of_clients = || {
+            let is_of_client = |index: &u32| calls.name(&calls.calls[*index as usize]) != "snapshot";
+            Vec::from_iter(order.iter().copied().filter(is_of_client))
+        };
+        let decided = match options.object {
+            Object::Model(Model::Set, _) if !options.search_only => sets::judge(calls, &of_clients()),
+            Object::Model(Model::Queue, _) if !options.search_only => {
+                queues::judge(calls, &of_clients(), options)
+            }
+            _ => None,
+        };
+        if let Some(verdict) = decided {
+            return Ok((verdict, true));
         }
         self.items.clear();
         for index in order {

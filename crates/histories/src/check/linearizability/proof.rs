@@ -18,7 +18,7 @@ use super::timeline::show_states;
 use super::zones::{Conflict, RegisterFunctions, ends};
 use super::{Failure, Options};
 use crate::check::models::{show, show_value};
-use crate::history::calls::{Call, Calls, OPEN, ValueId};
+use crate::history::calls::{Calls, OPEN, ValueId};
 use crate::history::{Outcome, Value};
 
 /// Maximum length of a state in a sentence, characters.
@@ -34,6 +34,7 @@ pub(super) fn explain(
 ) -> Result<Failure, String> {
     let failure = match verdict {
         KeyVerdict::Conflict(conflict) => from_zones(calls, options, order, *conflict)?,
+        KeyVerdict::Proven(failure) => failure.clone(),
         KeyVerdict::Stuck(stuck) => {
             let stuck_at = stuck.until;
             let before: Vec<u32> =
@@ -56,7 +57,6 @@ pub(super) fn explain(
                 false => None,
             };
             let context = stuck.open.iter().copied().chain([stuck.call]).collect();
-            let unfit = last.as_ref().map_or(stuck.call, |last| last.call);
             let (story, states) = match last {
                 Some(last) => {
                     let late = late_delete(calls, options, order, &proof, &last).unwrap_or_default();
@@ -64,9 +64,6 @@ pub(super) fn explain(
                 }
                 None => story_from_history(calls, order, stuck, &proof, subject),
             };
-            let is_cut_off = states.iter().any(|state| state.chars().count() > MAX_STATE_CHARS);
-            let story =
-                is_cut_off.then(|| missing_element(calls, order, &proof, unfit)).flatten().unwrap_or(story);
             Failure { key: Value::Nil, proof, minimal, context, states, story }
         }
         KeyVerdict::Legal | KeyVerdict::Undecided | KeyVerdict::Unknown(_) => {
@@ -80,7 +77,8 @@ pub(super) fn explain(
 pub(super) fn arranged(calls: &Calls, order: &[u32], mut failure: Failure) -> Failure {
     failure.proof.sort_unstable_by_key(|call| calls.calls[*call as usize].invoke);
     failure.context.extend(sources(calls, order, &failure.proof));
-    failure.context.retain(|call| !failure.proof.contains(call));
+    let proof = crate::sorted(failure.proof.iter().copied());
+    failure.context.retain(|call| proof.binary_search(call).is_err());
     failure.context.sort_unstable();
     failure.context.dedup();
     failure
@@ -110,29 +108,6 @@ fn subject(calls: &Calls, index: u32) -> String {
         }
         _ => calls.describe(call),
     }
-}
-
-/// Names the element that a read of a growing set lacks. Long states cannot be compared by eye.
-fn missing_element(calls: &Calls, order: &[u32], proof: &[u32], read: u32) -> Option<String> {
-    let call = |index: &u32| &calls.calls[*index as usize];
-    let only_grows = order.iter().all(|index| ["add", "read"].contains(&calls.name(call(index))));
-    if !only_grows {
-        return None;
-    }
-    let read = call(&read);
-    let shown: Vec<Value> = calls.values.get(read.output).items()?.collect();
-    let is_earlier =
-        |add: &&Call| calls.name(add) == "add" && add.outcome == Outcome::Ok && add.ret < read.invoke;
-    let add = proof
-        .iter()
-        .map(call)
-        .filter(is_earlier)
-        .find(|add| !shown.contains(&calls.values.get(add.input)))?;
-    Some(format!(
-        "{} was acknowledged, yet a read that p{} began after that lacks the element",
-        calls.describe(add),
-        read.process
-    ))
 }
 
 /// If the proof has a read of nil but no delete, and a delete with an unknown outcome may explain that read. The proof does

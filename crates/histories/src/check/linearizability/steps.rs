@@ -18,8 +18,8 @@ use crate::history::hash::{FastMap, FastSet};
 
 /// Maximum number of steps between configurations.
 const MAX_STEPS: usize = 200_000;
-/// The same where each step copies a large state.
-const MAX_LARGE_STEPS: usize = 16;
+/// Maximum size of the states and counts that these steps copy.
+const MAX_BYTES: usize = 16 << 20;
 /// With more at once there are too many states to show. Appends in any order come to that at once.
 const MAX_CONFIGURATIONS: usize = 5_000;
 
@@ -147,6 +147,8 @@ struct StateTracker<'a> {
     /// The maximum useful number of operations of a kind that always results in the same state.
     enough: u16,
     steps_taken: usize,
+    /// What the machine held from earlier searches.
+    bytes_before: usize,
 }
 
 impl<'a> StateTracker<'a> {
@@ -163,6 +165,7 @@ impl<'a> StateTracker<'a> {
             )]),
             enough: (items.len() - items.iter().filter(|item| item.ret == OPEN).count() + 1) as u16,
             kinds,
+            bytes_before: machine.bytes(),
             machine,
             steps_taken: 0,
         }
@@ -224,7 +227,7 @@ impl<'a> StateTracker<'a> {
                 if done & bit == 0 {
                     let mut way = way.clone();
                     way.order.push(call);
-                    self.reach(state, kind, (done | bit, way), &mut queue);
+                    self.reach(state, kind, (done | bit, way), &mut queue)?;
                 }
             }
             for at in 0..self.kinds.len() {
@@ -233,36 +236,38 @@ impl<'a> StateTracker<'a> {
                 if way.used[at] < self.available[at] {
                     let mut way = way.clone();
                     way.used[at] += u16::from(!plenty);
-                    self.reach(state, kind, (done, way), &mut queue);
+                    self.reach(state, kind, (done, way), &mut queue)?;
                 }
-            }
-            if self.steps_taken > if self.machine.has_large_states() { MAX_LARGE_STEPS } else { MAX_STEPS }
-                || self.configurations.len() > MAX_CONFIGURATIONS
-            {
-                return None;
             }
         }
         Some(())
     }
 
+    /// `None` once a limit is exceeded.
     fn reach(
         &mut self,
         state: u32,
         kind: u32,
         (done, way): (u64, Way),
         queue: &mut VecDeque<(u32, u64, Way)>,
-    ) {
+    ) -> Option<()> {
         self.steps_taken += 1;
+        let bytes = self.machine.bytes().saturating_sub(self.bytes_before)
+            + self.steps_taken * size_of_val(&way.used[..]);
+        if self.steps_taken > MAX_STEPS || bytes > MAX_BYTES || self.configurations.len() > MAX_CONFIGURATIONS
+        {
+            return None;
+        }
         let state = self.machine.step(state, kind);
         if state == NONE {
-            return;
+            return Some(());
         }
         let no_more =
             |less: &Way, more: &Way| less.used.iter().zip(&more.used).all(|(less, more)| less <= more);
         match self.configurations.entry((state, done)) {
             Entry::Occupied(mut known) => {
                 if known.get().iter().any(|other| no_more(other, &way)) {
-                    return;
+                    return Some(());
                 }
                 known.get_mut().retain(|other| !no_more(&way, other));
                 known.get_mut().push(way.clone());
@@ -272,5 +277,6 @@ impl<'a> StateTracker<'a> {
             }
         }
         queue.push_back((state, done, way));
+        Some(())
     }
 }

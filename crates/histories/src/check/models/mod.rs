@@ -29,6 +29,7 @@ pub use mutex::Mutex;
 pub use queue::{Queue, QueueOp};
 pub use register::{Register, RegisterOp};
 pub use set::Set;
+pub(super) use set::SetOp;
 
 use crate::history::calls::{Calls, ValueId};
 use crate::history::{Outcome, Value};

@@ -121,7 +121,7 @@ fn perform(args: &CrashArgs, workload: &Workload) -> Exit {
         }
         None => Subject::of(workload),
     };
-    let run = args.isolation.enter(workload.has_networks(), args.quiet)?;
+    let run = args.isolation.enter(workload.has_networks())?;
     let out = super::hunt::folder("crash", workload, args.out.as_deref(), args.partition);
     let (interrupt, trials) = (run.interrupt.clone(), super::hunt::trials(&out, args.jobs, &args.isolation)?);
     let board = Board::new(ProgressMode::choose(args.quiet));

@@ -240,7 +240,10 @@ fn a_node_that_fails_only_on_a_copy_of_its_files_is_not_blamed() {
     let summary = crash(&lab(before, REPLACES), &["--set=cluster.sync-setup=true", "--partition=1/2"])
         .expect_code(3)
         .json();
-    assert!(summary["doubt"][0].as_str().unwrap().contains("but not after a real kill"), "{summary:#}");
+    assert!(
+        summary["doubt"][0].as_str().unwrap().contains("but not on the files that a real kill"),
+        "{summary:#}"
+    );
 }
 
 /// Its file is always whole, but its last names may be lost.
@@ -501,9 +504,10 @@ fn an_empty_dequeue_is_no_acknowledged_write() {
 #[ignore = "slow tier: takes several whole runs"]
 fn a_node_of_a_cluster_crashes_in_whole_runs() {
     let lab = Lab::new("cluster");
-    // It renames its file before it syncs it, and cannot start if that is empty.
+    // It renames its file before it syncs it, and cannot start if that is empty. One process makes both syncs, so that the power
+    // loss at a fixed time does not fall between them.
     let node = "sh -c 'if [ -e state ] && [ ! -s state ]; then exit 1; fi; \
-        while :; do echo whole > new; mv new state; sync .; sync state; sleep 0.1; done & exec \"$@\"' sh {{ harness }} node lww";
+        while :; do echo whole > new; mv new state; sync . state; sleep 0.1; done & exec \"$@\"' sh {{ harness }} node lww";
     let words =
         ["crash", "power-loss", "--json", "--fail-fast", "--for=10m", "--target=B", "--set=load.duration=1s"];
     let node = format!("--node={node}");

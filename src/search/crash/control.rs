@@ -7,7 +7,7 @@ use std::sync::Arc;
 
 use tracer::record::{Kills, Moment, Pattern, Point};
 
-use super::life::{Life, Origin, State};
+use super::life::{Course, Life, Origin, State};
 use super::places::{Call, Home};
 use super::state::{Manner, Verdict};
 use super::tester::Tester;
@@ -20,15 +20,17 @@ impl Tester<'_> {
     /// Whether the program is to blame for the failure of `state`.
     pub fn is_to_blame(&mut self, state: &State, manner: Manner<'_>) -> Result<bool, String> {
         let manner = Manner { is_patient: true, ..manner };
-        let mut passes =
-            || self.recover(&state.whole(), manner).map(|it| matches!(it.verdict, Verdict::Passed(_)));
+        // What only a whole load shows would pass the one write.
+        let course = if state.course == Course::Load { Course::Load } else { Course::Write };
+        let whole = State { course, ..state.whole() };
+        let mut passes = || self.recover(&whole, manner).map(|it| matches!(it.verdict, Verdict::Passed(_)));
         // A file may get its old number by luck, but not twice in a row.
         if !state.lost.is_empty() && passes()? && passes()? {
             return Ok(true);
         }
         for _ in 0..KILLS {
             let life = Arc::new(self.live_again(state, manner)?);
-            let real = State::new(&life, life.last_point(), Pattern::All);
+            let real = State { course, ..State::new(&life, life.last_point(), Pattern::All) };
             // A record that is full is behind the files.
             if life.recording.limit.is_none()
                 && !(manner.stop)()

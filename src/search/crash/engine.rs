@@ -16,7 +16,7 @@ use super::places::{Call, Home};
 use super::progress::{Options, Progress, Search, resume};
 use super::shell::Obstacle;
 use super::subject::Subject;
-use super::summary::Summary;
+use super::summary::{Share, Summary};
 use super::tester::{Common, Tester};
 use super::worker::Worker;
 use crate::run::interrupt::Interrupt;
@@ -140,10 +140,7 @@ impl Search<'_> {
     fn tell(&self, run: &Life) {
         let progress = self.progress();
         let (coverage, found) = (progress.frontier.coverage(run), progress.summary.findings.len());
-        let (tried, all) = coverage
-            .states
-            .values()
-            .fold((0, 0), |(tried, all), share| (tried + share.tried, all + share.all));
+        let Share { tried, all } = coverage.in_all();
         let (seconds, kinds) = (self.began.elapsed().as_secs(), coverage.kinds);
         self.board.say(&format!(
             "{seconds} s: {tried} of {all} states, {} of {} kinds of points, {found} found",
@@ -195,7 +192,7 @@ impl Search<'_> {
                     .into_iter()
                     .for_each(|call| frontier.add_error(Injection { failure: *failure, call }));
             }
-            frontier.add(&run, spots(&run, home), None)
+            frontier.add(&run, spots(&run, home, stop), None)
         };
         let mut progress = self.progress();
         let count = fill(&mut progress.frontier);

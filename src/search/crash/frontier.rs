@@ -30,14 +30,18 @@ pub struct Spot {
 }
 
 /// The points of a life, but for the end of a recovery, which is tried with the state itself.
-pub fn spots(life: &Life, home: &Home) -> Vec<Spot> {
+pub fn spots(life: &Life, home: &Home, stop: &dyn Fn() -> bool) -> Vec<Spot> {
     let spot = |point| {
         let crash = life.crash(point);
         let shutdown = if life.stage(point) == Stage::Shutdown { "shutdown " } else { "" };
         let kind = format!("{shutdown}{}", home.kind_of_point(&life.recording, &crash));
         Spot { point, kind, patterns: crash.distinct_patterns() }
     };
-    (0..life.recording.points.len()).filter(|point| life.stage(*point) != Stage::NewWrite).map(spot).collect()
+    (0..life.recording.points.len())
+        .take_while(|_| !stop())
+        .filter(|point| life.stage(*point) != Stage::NewWrite)
+        .map(spot)
+        .collect()
 }
 
 #[derive(Clone)]

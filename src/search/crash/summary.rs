@@ -12,6 +12,9 @@ use crate::search::kind::ViolationKind;
 use checks::evidence::Entry;
 use reports::verdict::{EXIT_BROKEN, EXIT_INTERRUPTED, EXIT_INVALID, EXIT_UNKNOWN, EXIT_VALID};
 
+/// A search that has tried fewer states, and has others left, has hardly looked.
+const ENOUGH: u64 = 30;
+
 /// A distinct violation, and the smallest loss that was seen to cause it.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Finding {
@@ -103,6 +106,13 @@ pub struct Coverage {
     pub states: BTreeMap<Stage, Share>,
 }
 
+impl Coverage {
+    pub fn in_all(&self) -> Share {
+        let add = |sum: Share, one: &Share| Share { tried: sum.tried + one.tried, all: sum.all + one.all };
+        self.states.values().fold(Share::default(), add)
+    }
+}
+
 /// The outcome of a search, with all that it has resumed.
 #[derive(Clone, Debug, Default, Serialize)]
 pub struct Summary {
@@ -148,9 +158,14 @@ impl Summary {
 
     fn doubt(&self) -> Option<String> {
         let blind = self.checks.iter().find(|(_, states)| **states == 0);
+        let (Share { tried, all }, kinds) = (self.coverage.in_all(), self.coverage.kinds);
         match () {
             () if self.undecided + self.failed > 0 => Some("not every state came to a verdict".to_owned()),
             () if self.passed == 0 => Some("no state was tried; a longer --for gives it time".to_owned()),
+            () if tried < all.min(ENOUGH) || 2 * kinds.tried < kinds.all => Some(format!(
+                "only {tried} of {all} states were tried, at {} of {} kinds of points; the same command tries more",
+                kinds.tried, kinds.all
+            )),
             () if self.coverage.states.get(&Stage::Error).is_some_and(|errors| errors.tried == 0) => {
                 Some("no call was made to fail; a longer --for gives it time".to_owned())
             }

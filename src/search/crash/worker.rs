@@ -113,7 +113,7 @@ impl Worker<'_> {
             let ids = Vec::from_iter(after.into_iter().chain([id]));
             let Some(recovery) = self.try_state(&state, &mut tried, &ids)? else { return Ok(()) };
             if let Some(life) = recovery.filter(|_| after.is_none()) {
-                let spots = spots(&life, self.home);
+                let spots = spots(&life, self.home, &|| false);
                 tried.more = self.search.progress().frontier.add(&life, spots, Some(id));
             }
         }
@@ -256,8 +256,7 @@ impl Worker<'_> {
             Pursuit::OnlyOnCopies => {
                 search.progress().pursued.insert(key, Outcome::Undecided);
                 let why = format!(
-                    "{} occurs on a copy of the files even if nothing is lost, but not after a real kill; the program may depend on \
-                     inode numbers, which a copy does not keep",
+                    "{} occurs on a copy of the files even if nothing is lost, but not on the files that a real kill at that point left",
                     failed.symptom.kind
                 );
                 return self.doubt(&failed.state, &failed.history, &why);

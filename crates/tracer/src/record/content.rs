@@ -111,7 +111,9 @@ impl Content {
     pub fn save(&self, file: &File) -> io::Result<()> {
         file.set_len(self.size)?;
         let pages: Vec<_> = self.pages.iter().collect();
-        for run in pages.chunk_by(|(one, _), (next, _)| **next == **one + 1) {
+        // Each run is copied, so none is longer than 1 MiB.
+        for run in pages.chunks(256).flat_map(|part| part.chunk_by(|(one, _), (next, _)| **next == **one + 1))
+        {
             let offset = run[0].0 * PAGE;
             let bytes = run.iter().map(|(_, page)| page.as_slice()).collect::<Vec<_>>().concat();
             file.write_all_at(&bytes[..bytes.len().min((self.size - offset) as usize)], offset)?;

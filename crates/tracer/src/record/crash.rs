@@ -1,5 +1,6 @@
 //! One crash point: what is not durable there, and which parts of that can be lost without which others.
 
+use std::cell::OnceCell;
 use std::collections::{BTreeSet, HashMap, HashSet};
 use std::ops::Range;
 
@@ -73,7 +74,7 @@ pub struct Crash<'a> {
     /// The steps of these.
     steps: Vec<usize>,
     /// For each piece, the places in that list of the earlier ones that it needs.
-    needs: Vec<Vec<usize>>,
+    needs: OnceCell<Vec<Vec<usize>>>,
 }
 
 impl Timeline {
@@ -86,16 +87,22 @@ impl Timeline {
 impl<'a> Crash<'a> {
     fn new(recording: &'a Recording, timeline: &'a Timeline, number: usize) -> Self {
         let steps = recording.points[number].steps;
-        let all =
-            (0..steps).flat_map(|step| (0..timeline.rules[step].len()).map(move |number| (step, number)));
+        let open = (0..steps).filter(|step| timeline.durable_after[*step] > steps);
+        let all = open.flat_map(|step| (0..timeline.rules[step].len()).map(move |number| (step, number)));
         let pieces: Vec<Piece> = all.filter(|piece| !timeline.is_durable(*piece, steps)).collect();
+        Self { recording, timeline, number, steps: steps_of(&pieces), pieces, needs: OnceCell::new() }
+    }
+
+    fn needs(&self) -> &[Vec<usize>] {
         let needs_of = |piece: &Piece| {
-            let needed =
-                timeline.rule(*piece).into_iter().flat_map(|rule| rule.needs.iter().chain(&rule.follows));
-            needed.filter_map(|needed| pieces.binary_search(needed).ok()).collect()
+            let needed = self
+                .timeline
+                .rule(*piece)
+                .into_iter()
+                .flat_map(|rule| rule.needs.iter().chain(&rule.follows));
+            needed.filter_map(|needed| self.pieces.binary_search(needed).ok()).collect()
         };
-        let needs = pieces.iter().map(needs_of).collect();
-        Self { recording, timeline, number, steps: steps_of(&pieces), pieces, needs }
+        self.needs.get_or_init(|| self.pieces.iter().map(needs_of).collect())
     }
 
     pub fn point(&self) -> &'a Point {
@@ -141,7 +148,7 @@ impl<'a> Crash<'a> {
     /// Loses these pieces, and all that need them.
     pub(super) fn losing(&self, is_lost: impl Fn(Piece) -> bool) -> Lost {
         let mut lost = Vec::with_capacity(self.pieces.len());
-        for (piece, needs) in self.pieces.iter().zip(&self.needs) {
+        for (piece, needs) in self.pieces.iter().zip(self.needs()) {
             lost.push(is_lost(*piece) || needs.iter().any(|needed| lost[*needed]));
         }
         self.lost(lost)
@@ -150,7 +157,7 @@ impl<'a> Crash<'a> {
     /// Keeps these pieces, and all that they need.
     pub fn keeping(&self, is_kept: impl Fn(Piece) -> bool) -> Lost {
         let mut lost: Vec<bool> = self.pieces.iter().map(|piece| !is_kept(*piece)).collect();
-        for (place, needs) in self.needs.iter().enumerate().rev() {
+        for (place, needs) in self.needs().iter().enumerate().rev() {
             if !lost[place] {
                 needs.iter().for_each(|needed| lost[*needed] = false);
             }

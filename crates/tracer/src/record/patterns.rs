@@ -11,6 +11,8 @@ const MAX_NEW: usize = 256;
 const MAX_OLD: usize = 4;
 /// A write is torn at its first and last few units, and at some between them.
 const MAX_TEARS: usize = 8;
+/// The most pieces, over all patterns of a point, that are compared before any state is tried.
+const MAX_COMPARED: usize = 1 << 18;
 
 /// A way to choose what survives. Changes are counted among those that are not durable, from 0.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -179,10 +181,13 @@ impl Crash<'_> {
         }
     }
 
-    /// The patterns that lose different things, with the first of each.
+    /// The patterns that lose different things, with the first of each. Where much is at stake, equal ones are found only as they are tried.
     pub fn distinct_patterns(&self) -> Vec<Pattern> {
-        let mut seen = std::collections::HashSet::new();
-        self.patterns().into_iter().filter(|pattern| seen.insert(self.lose(*pattern))).collect()
+        let (mut seen, mut patterns) = (std::collections::HashSet::new(), self.patterns());
+        if patterns.len() * self.pieces.len() <= MAX_COMPARED {
+            patterns.retain(|pattern| seen.insert(self.lose(*pattern)));
+        }
+        patterns
     }
 }
 

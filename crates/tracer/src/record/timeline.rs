@@ -58,6 +58,8 @@ pub struct Timeline {
     pub(super) file_system: FileSystem,
     /// For each piece of each step; `None`: this step has no such piece.
     pub(super) rules: Vec<Vec<Option<Rule>>>,
+    /// For each step, the number of steps after which all its pieces are durable.
+    pub(super) durable_after: Vec<usize>,
     /// The renames over another file, each with the file that it moves.
     pub(super) replacements: Vec<(usize, Id)>,
 }
@@ -66,7 +68,12 @@ impl Timeline {
     pub fn new(recording: &Recording, file_system: FileSystem) -> Self {
         let mut cache = Cache {
             recording,
-            timeline: Timeline { file_system, rules: Vec::new(), replacements: Vec::new() },
+            timeline: Timeline {
+                file_system,
+                rules: Vec::new(),
+                durable_after: Vec::new(),
+                replacements: Vec::new(),
+            },
             is_ext4: file_system == FileSystem::Ext4,
             objects: HashMap::new(),
             names: recording
@@ -80,7 +87,9 @@ impl Timeline {
             flushing: Vec::new(),
         };
         (0..recording.steps.len()).for_each(|step| cache.take(step));
-        cache.timeline
+        let after = |rule: &Rule| rule.synced_by.map_or(usize::MAX, |sync| sync + 1);
+        let of_step = |rules: &Vec<Option<Rule>>| rules.iter().flatten().map(after).max().unwrap_or(0);
+        Timeline { durable_after: cache.timeline.rules.iter().map(of_step).collect(), ..cache.timeline }
     }
 
     pub(super) fn rule(&self, (step, number): Piece) -> Option<&Rule> {

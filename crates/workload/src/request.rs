@@ -1,5 +1,7 @@
 //! `[[request]]`: single requests beside the load.
 
+use std::collections::HashSet;
+use std::sync::Arc;
 use std::time::Duration;
 
 use serde_json::{Value as Json, json};
@@ -11,6 +13,7 @@ use clients::client::Protocol;
 use clients::load::SingleRequest;
 use config::units::show_duration;
 use config::{Field, Key, Val, key, table_schema};
+use histories::history::Value;
 use histories::history::nemesis::Premise;
 use loads::Style;
 
@@ -57,22 +60,22 @@ pub(super) fn decode(
     let Val::List(_) = field.node.val else {
         return field.wrong_type("[[request]]: a table in double brackets");
     };
-    let mut all: Vec<Option<ScheduledRequest>> = Vec::new();
-    for item in field.items("tables")? {
-        let earlier = all.iter().flatten().map(|earlier| &earlier.request);
-        all.push(one(&item, nodes, (protocol, style), load, earlier));
-    }
+    let (items, mut written) = (field.items("tables")?, HashSet::new());
+    // All are read, so that each mistake is reported.
+    let all = Vec::from_iter(
+        items.into_iter().map(|item| one(&item, nodes, (protocol, style), load, &mut written)),
+    );
     let mut all: Vec<ScheduledRequest> = all.into_iter().collect::<Option<_>>()?;
     all.sort_by_key(|scheduled| scheduled.at);
     Some(all)
 }
 
-fn one<'r>(
+fn one(
     item: &Field<'_>,
     nodes: &[String],
     (protocol, style): (&Protocol, Option<Style>),
     load: Duration,
-    earlier: impl Iterator<Item = &'r SingleRequest>,
+    written: &mut HashSet<(Arc<str>, Value)>,
 ) -> Option<ScheduledRequest> {
     let section = item.section("[[request]]", KEYS)?;
     let at = section.required("at", "at = \"3s\"").and_then(|field| {
@@ -92,7 +95,7 @@ fn one<'r>(
         ["key", "value", "premise"].map(|name| section.field(name).map_or(Some(""), |field| field.text()));
     let request = SingleRequest::new(protocol, f?, key?, value?).and_then(|request| {
         style.map_or(Ok(()), |style| request.must_have_style(style))?;
-        request.must_be_new(earlier).map(|()| request)
+        request.add_new(written).map(|()| request)
     });
     match request {
         Ok(request) => Some(ScheduledRequest { at: at?, node: node?, request, premise: premise?.to_owned() }),

@@ -176,6 +176,18 @@ async fn a_read_keeps_long_integers_and_takes_no_default_for_a_value() {
 }
 
 #[tokio::test]
+async fn a_reflected_edition_is_refused() {
+    let file = [field(1, "kv.proto"), field(12, "editions")].concat();
+    let (address, _) = server(move |_, question| match question.first().map(|tag| tag >> 3) {
+        Some(7) => Reply::Message(field(6, field(1, field(1, "kv.Store")))),
+        _ => Reply::Message(field(4, field(1, file.clone()))),
+    })
+    .await;
+    let why = connect(parse("", OPERATIONS).unwrap(), address, PATIENT).ready().await.unwrap_err();
+    assert!(why.contains("kv.proto has a protobuf edition"), "{why}");
+}
+
+#[tokio::test]
 async fn either_version_of_reflection_gives_the_schema() {
     for version in [".v1.", ".v1alpha.", "none"] {
         let file = protox::file::File::from_source("kv.proto", PROTO)

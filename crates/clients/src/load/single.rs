@@ -1,5 +1,6 @@
 //! Single requests beside the load: `[[request]]` in a workload, and what somebody types in `harness lab`.
 
+use std::collections::HashSet;
 use std::sync::Arc;
 
 use config::{did_you_mean, list};
@@ -163,14 +164,18 @@ impl SingleRequest {
     /// # Errors
     /// It writes a value twice, or one of `earlier` writes the same.
     pub fn must_be_new<'r>(&self, earlier: impl Iterator<Item = &'r Self>) -> Result<(), RequestRefusal> {
-        let mut written: Vec<_> = earlier.flat_map(Self::writes).collect();
-        for write in self.writes() {
-            if written.contains(&write) {
-                return Err(RequestRefusal::NotUnique(write.1.plain(), "was written before"));
-            }
-            written.push(write);
+        self.add_new(&mut earlier.flat_map(Self::writes).collect())
+    }
+
+    /// Adds its writes to those of earlier requests.
+    ///
+    /// # Errors
+    /// As [`Self::must_be_new`].
+    pub fn add_new(&self, written: &mut HashSet<(Arc<str>, Value)>) -> Result<(), RequestRefusal> {
+        match self.writes().into_iter().find(|write| !written.insert(write.clone())) {
+            Some((_, value)) => Err(RequestRefusal::NotUnique(value.plain(), "was written before")),
+            None => Ok(()),
         }
-        Ok(())
     }
 
     /// # Errors

@@ -112,6 +112,15 @@ impl Server<'_> {
                 files.values().flat_map(|file| &file.dependency).find(|it| !files.contains_key(*it)).cloned();
             let service = import.is_none().then(|| services.next()).flatten().map(|service| service.name);
             if import.is_none() && service.is_none() {
+                // The library panics on any other syntax.
+                if let Some(file) =
+                    files.values().find(|file| !["", "proto2", "proto3"].contains(&file.syntax()))
+                {
+                    return Err(failed(format!(
+                        "{:.200} has a protobuf edition, so the protocol file needs a `proto` in the syntax proto2 or proto3",
+                        file.name()
+                    )));
+                }
                 let mut pool = DescriptorPool::new();
                 pool.add_file_descriptor_protos(files.into_values()).map_err(failed)?;
                 return Ok(Schema(pool));

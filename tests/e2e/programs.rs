@@ -282,7 +282,12 @@ fn serves(load: &[&str], checks: &[&str], asked: &str) {
     let done = events.iter().filter(|event| event["type"] == "ok").filter_map(|event| event["f"].as_str());
     assert_eq!(histories::sorted(done.map(|f| f.trim_start_matches("probe:"))).join(" "), asked);
     let of_clients = |event: &&Json| event["type"] == "invoke";
-    assert!(events.iter().filter(of_clients).all(|event| asked.contains(event["f"].as_str().unwrap())));
+    assert!(
+        events
+            .iter()
+            .filter(of_clients)
+            .all(|event| asked.contains(event["f"].as_str().unwrap().trim_start_matches("probe:")))
+    );
 }
 
 cases!(#[ignore = "slow tier: needs python3"] a_load_is_served {

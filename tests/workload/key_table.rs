@@ -107,7 +107,12 @@ fn rows(table: &Json, prefix: &str) -> String {
     let mut text = String::new();
     for (name, key) in keys(table) {
         text += &row(table, prefix, name);
-        text.extend(forms(key).into_iter().map(|inner| rows(inner, &format!("{prefix}{name}."))));
+        text.extend(
+            forms(key)
+                .into_iter()
+                .chain([&key["items"]])
+                .map(|inner| rows(inner, &format!("{prefix}{name}."))),
+        );
     }
     text
 }

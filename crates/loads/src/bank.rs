@@ -19,8 +19,8 @@ static TRANSFER: OpSpec = OpSpec {
     may_fail: true,
     ..OpSpec::changing("transfer", Effect::Other, Shape::Record(&["from", "to", "amount"]))
 };
-/// Returns the balances of all accounts.
-static READ: OpSpec = OpSpec { output: Shape::Map, ..OpSpec::reading("read") };
+/// Returns the balances of all accounts. It is a transaction, and may conflict.
+static READ: OpSpec = OpSpec { may_fail: true, output: Shape::Map, ..OpSpec::reading("read") };
 
 pub static BANK: Load = Load {
     name: "bank",

@@ -15,7 +15,7 @@ use super::wait::SettleWait;
 use super::watchers::await_watchers;
 use crate::run::commands::same_versions;
 use crate::run::context::RunContext;
-use checks::{Measures, Need};
+use checks::Need;
 use clients::load::{Extent, FinalOperations, FreshChanges, Plan, Progress, Shown, Subscribers};
 use histories::history::Phase;
 use histories::history::ending::Ending;
@@ -116,10 +116,7 @@ impl LastLook<'_> {
         }
         // All other replicas were read as clients read them.
         if load.replica == Replica::Values || !has_replicas {
-            let agrees = |(name, _): &(String, _)| {
-                checks::find(name).is_some_and(|it| it.measures == Measures::Agreement)
-            };
-            let is_compared = self.is_thorough() && !seen.is_overdue && workload.checks.iter().any(agrees);
+            let is_compared = self.is_thorough() && !seen.is_overdue && workload.compares_replicas();
             let shown = if is_compared { &seen.states[..] } else { &[] };
             let mut finals = FinalOperations::new(self.plan, &shared.targets, self.extent(), shown);
             seen.is_overdue |= !self.finish(&mut finals, self.patience(seen)).await?;

@@ -49,8 +49,6 @@ async fn settle(
         Replica::Logs => {
             logs::settle(waiting, &plan.final_ops(&shared.targets.all_keys(plan.topics())), subscribers).await
         }
-        Replica::Values => {
-            values::settle(waiting, &written_keys(shared, plan), &workload.shards(), states).await
-        }
+        Replica::Values => values::settle(waiting, &written_keys(shared, plan), workload, states).await,
     }
 }

@@ -14,6 +14,8 @@ use clients::load::{Plan, Prober, Shown, WrittenValues};
 use clients::traffic::FirstMessage;
 use histories::history::Value;
 use histories::history::model::{Held, Settled};
+use histories::history::promises::Servers;
+use workload::Workload;
 
 /// The keys that clients may have written.
 pub fn written_keys(shared: &RunContext, plan: &Plan) -> Vec<Arc<str>> {
@@ -27,15 +29,18 @@ pub fn written_keys(shared: &RunContext, plan: &Plan) -> Vec<Arc<str>> {
     keys
 }
 
-/// Reads every node's state until all agree, or all of each of the `shards`, and each holds again what `states` has of it. Leaves the
+/// Reads every node's state until all agree, or all of each shard, and each holds again what `states` has of it. Leaves the
 /// last ones there.
 pub(super) async fn settle(
     waiting: &SettleWait<'_, impl Fn() -> bool>,
     keys: &[Arc<str>],
-    shards: &[Vec<String>],
+    workload: &Workload,
     states: &mut Vec<Shown>,
 ) -> Option<Settled> {
-    let mut probers = waiting.probers();
+    let (mut probers, shards) = (waiting.probers(), workload.shards());
+    let (load, promises) = (workload.load.kind, workload.promised());
+    let is_not_owed = |f: &str| !load.spec(f).mutates() && promises.servers(f) != Servers::Each;
+    let may_refuse = load.op_names().into_iter().any(is_not_owed) && !workload.compares_replicas();
     // Only links show whether nodes ask each other.
     let has_others =
         waiting.shared.plan.ids.len() > 1 && waiting.shared.plan.offer.has(checks::Capability::Messages);
@@ -63,8 +68,11 @@ pub(super) async fn settle(
                 let own = held.iter().zip(waiting.nodes).filter(|(_, node)| shard.contains(node));
                 differing(&own.map(|(held, _)| *held).collect::<Vec<_>>(), &shown)
             };
+            // Followers that owe no reads need not show anything.
+            let is_excused =
+                |answer: &Answer| may_refuse && answer.answered && held.iter().any(Option::is_some);
             let mut look = Observation {
-                silent: held.iter().filter(|held| held.is_none()).count() as u64,
+                silent: answers.iter().filter(|it| it.snapshot.is_none() && !is_excused(it)).count() as u64,
                 missing: if shards.is_empty() {
                     differing(&held, &shown)
                 } else {

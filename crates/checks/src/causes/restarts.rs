@@ -4,7 +4,7 @@ use std::ops::RangeInclusive;
 
 use crate::facts::{Facts, NodeId, Write};
 use crate::findings::text::{at, duration, ended, without_escapes, written};
-use histories::history::{Fault, Impact, Life, Logged};
+use histories::history::{Fault, Harm, Impact, Life, Logged};
 
 /// `down` or `starting`, if `node` was out of service for the whole interval in which another node took a write, and lost
 /// nothing since.
@@ -47,7 +47,15 @@ pub fn describe_end(facts: &Facts, write: &Write, life: &Life, after_ns: u64, th
     let error = facts.history.logged.iter().rfind(is_last).map(|error| &error.text);
     let error = error.or(life.log.last()).filter(|_| !life.expected);
     let log = error.map(|text| format!(" Its log says: `{}`.", without_escapes(text))).unwrap_or_default();
-    let (ended, after) = (ended(life), duration(after_ns));
+    let is_cut = |fault: &Fault| {
+        fault.harms(name, Harm::LosesUnsynced) && life.ended_ns.is_some_and(|ns| fault.overlaps(ns, ns))
+    };
+    let ended = if life.expected && facts.history.faults.iter().any(is_cut) {
+        "lost power".to_owned()
+    } else {
+        ended(life)
+    };
+    let after = duration(after_ns);
     format!("{name} {ended} {after} after it had acknowledged {what}, and {then}.{log}")
 }
 

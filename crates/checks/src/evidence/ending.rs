@@ -44,7 +44,7 @@ pub(super) fn entries(run: &Run) -> Vec<Entry> {
         )
     };
     // Without an acknowledged change, the entries of the checks say what is missing.
-    let finals = history.ops.iter().any(has_acknowledged).then(|| finals::of(run)).unwrap_or_default();
+    let finals = if history.ops.iter().any(has_acknowledged) { finals::of(run) } else { Default::default() };
     finals.into_iter().map(entry).chain(agreement(history, ending)).collect()
 }
 

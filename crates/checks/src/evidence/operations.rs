@@ -3,8 +3,9 @@
 
 use super::common::errors;
 use super::{Because, Entry};
+use crate::facts::outages::main_phase;
 use crate::promises::duty::Duty;
-use crate::promises::leader_advice;
+use crate::promises::{is_at_server, leader_advice};
 use crate::{Run, grouped};
 use histories::history::Op;
 use histories::history::promises::Servers;
@@ -15,11 +16,11 @@ const MANY: usize = 10;
 pub(super) const OF_A_LOAD: usize = 3;
 
 pub(super) fn entries(run: &Run) -> Vec<Entry> {
-    let duty = Duty::outside_faults(run).warming_up_for(0);
+    let (duty, end_ns) = (Duty::outside_faults(run).warming_up_for(0), main_phase(run.history).end);
     let entry = |(f, ops): (&str, Vec<&Op>)| {
         let by = Some(run.promises.servers(f)).filter(|by| *by != Servers::Nobody)?;
-        let is_counted = !run.load.spec(f).may_fail && (by == Servers::Each || run.promises.is_routed(f));
-        let owed = if is_counted { duty.owed(ops.iter().copied()) } else { Vec::new() };
+        let is_counted = |op: &&Op| !run.load.spec(f).may_fail && is_at_server(run, op, end_ns);
+        let owed = duty.owed(ops.iter().copied().filter(is_counted));
         let nodes = grouped(owed.into_iter(), |op| {
             op.node.as_deref().filter(|_| by == Servers::Each).or(Some("the nodes"))
         });

@@ -8,7 +8,7 @@ use histories::history::machine::Seen;
 use histories::history::promises::Service;
 use histories::history::{Fault, Harm, History, Impact, Life, Op};
 
-/// Without a declaration, a cluster may fail for this long after its nodes are ready, as they may still look for each other, ns.
+/// A cluster may fail for this long after its nodes are ready, as they may still look for each other, ns.
 const START_NS: u64 = 2_000_000_000;
 
 /// Disjoint intervals, ns, ascending.
@@ -37,7 +37,12 @@ impl<'h> Duty<'h> {
     /// What each system owes: service outside faults and their recovery. Any connection may have broken in a fault, however long
     /// ago, so a node first has to succeed once.
     pub fn outside_faults(run: &Run<'h>) -> Self {
-        let mut duty = Self::of(run, &Service::default(), recovery_ns(run.history));
+        Self::declared(run, &Service::default()).warming_up_for(u64::MAX)
+    }
+
+    /// What a promise of the workload adds.
+    pub fn declared(run: &Run<'h>, service: &Service) -> Self {
+        let mut duty = Self::of(run, service, recovery_ns(run.history));
         let start_ns = main_phase(run.history).start.saturating_add(START_NS);
         duty.common.push((0, start_ns));
         merge(&mut duty.common);
@@ -45,7 +50,7 @@ impl<'h> Duty<'h> {
             spans.extend(&duty.common);
             merge(spans);
         }
-        duty.warming_up_for(u64::MAX)
+        duty.warming_up_for(recovery_ns(run.history))
     }
 
     /// `recovery_ns`: the time to recover from the faults under which `service` does not hold.

@@ -1,5 +1,7 @@
 //! What a run was not held to, so that nobody takes its `valid` for more.
 
+use super::duty::Duty;
+use crate::facts::outages::main_phase;
 use crate::findings::text::list;
 use crate::{Capability, CheckMode, Checked, Run, Verdict, evidence};
 use histories::history::promises::Servers;
@@ -23,6 +25,11 @@ pub fn unpromised(run: &Run, checked: &[Checked]) -> Vec<String> {
             ""
         };
         all.push(format!("service under {}{but}", list(&kinds)));
+    }
+    let (duty, main) = (Duty::outside_faults(run), main_phase(history));
+    let of_load = || history.ops.iter().filter(|op| op.is_load() && main.contains(&op.invoked_ns));
+    if holds("service") && !kinds.is_empty() && duty.owed(of_load()).is_empty() {
+        all.push("service during the load (faults and recovery fill it)".to_owned());
     }
     let unserved = histories::sorted(history.ops.iter().filter(|op| op.is_load()).map(|op| &*op.f));
     for (by, words) in [(Servers::Leader, "at each node"), (Servers::Nobody, "at all")] {

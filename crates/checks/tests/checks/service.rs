@@ -100,6 +100,20 @@ fn a_declared_promise_holds_under_its_faults_after_its_time() {
 }
 
 #[test]
+fn a_declared_promise_has_its_time_at_the_start_too() {
+    let failing_at =
+        |at_ms| found(load(|_, ms| if ms == at_ms { ERROR } else { OK }), under_kills("each", 0));
+    assert_eq!([600, 3_100].map(failing_at), ["valid", "failed unserved"]);
+}
+
+#[test]
+fn reads_that_a_leader_serves_do_not_make_up_for_changes() {
+    let refusing = load(|_, ms| if (10_000..20_000).contains(&ms) { REFUSAL } else { OK });
+    let reading = (200..30_000).step_by(500).fold(refusing, |build, ms| ask(build, ("A", "read"), OK, ms));
+    assert_eq!(found(without_c(reading), under_kills("leader", 3_000)), "unserved");
+}
+
+#[test]
 fn followers_and_minorities_owe_only_what_is_promised_of_them() {
     let only_a = || without_c(load(|node, _| if node == "A" { OK } else { REFUSAL }));
     assert_eq!(

@@ -55,8 +55,12 @@ const SERVE: &[Key] = &[
     ),
     key("operations", "the operations of the load that it is for (default: all)", names_schema),
     key("under", "the kinds of fault under which it holds, or `all` (default: none)", kinds_schema),
-    key("within", "how long after the start or the end of such a fault it holds again", duration_schema)
-        .or("0s"),
+    key(
+        "within",
+        "how long after the start or the end of such a fault it holds again; `majority` and `leader` need it",
+        duration_schema,
+    )
+    .or("0s"),
 ];
 
 fn kinds_schema() -> Json {
@@ -66,8 +70,15 @@ fn kinds_schema() -> Json {
 /// The promises, and whether the run may end with a restart.
 pub(crate) fn promises(section: &Section<'_>, roster: &Roster, load: &LoadSpec) -> Option<(Promises, bool)> {
     let may_stop = or_default(section.field("may-stop"), Vec::new(), |field| {
-        let nodes = Target::decode(field, roster)?.fixed(roster).map(<[_]>::to_vec);
-        nodes.or_else(|| field.refuse("names no certain nodes", "expected names, a group, or \"all\""))
+        let is_known =
+            |name: &String| name == "all" || roster.nodes.contains(name) || roster.group(name).is_some();
+        let is_plain = matches!(&field.node.val, Val::List(_))
+            || matches!(&field.node.val, Val::Text(name) if is_known(name));
+        let nodes =
+            if is_plain { Target::decode(field, roster)?.fixed(roster).map(<[_]>::to_vec) } else { None };
+        nodes.or_else(|| {
+            field.refuse("names no certain nodes", "expected a list of nodes, a group, or \"all\"")
+        })
     });
     let may_fail = or_default(section.field("may-fail"), 0.0, |field| field.number(0.0..=1.0));
     let may_diverge = or_default(section.field("may-diverge"), false, |field| field.truth());
@@ -125,6 +136,13 @@ impl Workload {
             && self.cluster.durability == Durability::Disk
             && self.offer().has(Capability::Processes)
             && self.checks.iter().any(|(name, mode)| name == "durability" && *mode == CheckMode::Required)
+    }
+
+    /// Whether a check demands that the replicas agree.
+    pub fn compares_replicas(&self) -> bool {
+        self.checks
+            .iter()
+            .any(|(name, _)| checks::find(name).is_some_and(|it| it.measures == checks::Measures::Agreement))
     }
 
     /// `[promises]`, with what the routes, a fixed leader and the check `served` say of service.

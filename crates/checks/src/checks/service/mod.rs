@@ -23,10 +23,10 @@ use crate::findings::proofs::{Proofs, node};
 use crate::findings::text::{at, duration, list};
 use crate::premise::Premise;
 use crate::promises::duty::{Duty, recovery_ns};
-use crate::promises::{finals, leader_advice, may_end_so, performed};
+use crate::promises::{finals, is_at_server, leader_advice, may_end_so, performed};
 use crate::{Check, CheckResult, Run, counts};
 use histories::history::promises::{ALL_FAULTS, Servers, Service};
-use histories::history::{History, Op, Phase};
+use histories::history::{Fault, History, Op, Phase};
 
 pub static SERVICE: Check = Check {
     name: "service",
@@ -45,8 +45,8 @@ pub static SERVICE: Check = Check {
 fn check(run: &Run) -> CheckResult {
     let (history, promises, mut proofs) = (run.history, run.promises, Proofs::new(run.history));
     let duty = Duty::outside_faults(run);
-    let is_promised = |op: &&Op| promises.servers(&op.f) == Servers::Each || promises.is_routed(&op.f);
-    let owed = duty.owed(history.ops.iter().filter(|op| op.is_load()).filter(is_promised));
+    let end_ns = main_phase(history).end;
+    let owed = duty.owed(history.ops.iter().filter(|op| op.is_load() && is_at_server(run, op, end_ns)));
     // A machine that keeps a node from its CPU is a fault too.
     let is_failure = |op: &Op| {
         !may_end_so(run, op) && !run.refusals.contains(&op.index) && (!has_waited(op) || had_cpu(history, op))
@@ -62,11 +62,16 @@ fn check(run: &Run) -> CheckResult {
         let named = || history.faults.iter().filter(|fault| fault.took_effect && is_named(&fault.f));
         let is_tested = owed.iter().any(|op| named().any(|it| it.overlaps(op.invoked_ns, op.invoked_ns)));
         if let Some(fault) = named().next().filter(|_| !is_tested) {
-            proofs.doubt(format!(
-                "no operation tested the promise of service under `{}`; that needs a fault that lasts longer than its `within`, and \
-                 clients at the nodes that serve",
-                fault.f
-            ));
+            let lasts = |it: &Fault| {
+                it.ended_ns.unwrap_or(end_ns).saturating_sub(it.began_ns) / 1_000_000 > service.within_ms
+            };
+            let why = match named().any(lasts) {
+                true => {
+                    "no client asked a node that owed it; clients with a route may have stayed with a leader whom nobody replaced"
+                }
+                false => "that needs a fault that lasts longer than its `within`",
+            };
+            proofs.doubt(format!("no operation tested the promise of service under `{}`; {why}", fault.f));
         }
         count = count.max(owed.len());
     }
@@ -79,7 +84,7 @@ fn check(run: &Run) -> CheckResult {
 /// Holds the load to a declared promise, and returns what was owed.
 fn judge<'h>(run: &Run<'h>, service: &Service, proofs: &mut Proofs<'h>) -> Vec<&'h Op> {
     let (history, within_ns) = (run.history, service.within_ms.saturating_mul(1_000_000));
-    let duty = Duty::of(run, service, recovery_ns(history)).warming_up_for(recovery_ns(history));
+    let duty = Duty::declared(run, service);
     let asked = Vec::from_iter(load_of(history).into_iter().filter(|op| service.has(&op.f)));
     let mut owed = duty.owed(asked.iter().copied());
     let mut rule = "although each running node promises to serve";
@@ -91,9 +96,10 @@ fn judge<'h>(run: &Run<'h>, service: &Service, proofs: &mut Proofs<'h>) -> Vec<&
         windows.retain(|window| run.promises.leader.as_ref().is_none_or(|leader| has(window, leader)));
         let counts = |op: &&Op| op.is_ok() || owed.binary_search_by_key(&op.index, |it| it.index).is_ok();
         let of_leader = asked.iter().copied().filter(|op| run.promises.servers(&op.f) == Servers::Leader);
-        let of_leader = Vec::from_iter(of_leader.filter(counts));
-        for window in &windows {
-            judge_outages(run, (&reach, window), &of_leader, (within_ns, "unserved"), proofs);
+        // Reads that succeed do not make up for changes that fail.
+        let (changes, reads): (Vec<&Op>, _) = of_leader.filter(counts).partition(|op| run.load.is_change(op));
+        for (window, ops) in windows.iter().flat_map(|window| [(window, &changes), (window, &reads)]) {
+            judge_outages(run, (&reach, window), ops, (within_ns, "unserved"), proofs);
         }
         owed.retain(|op| {
             windows.iter().any(|window| {
@@ -175,14 +181,15 @@ fn judge_outages<'h>(
         let at_each = group.iter().map(|name| overdue.clone().find(|op| node(op) == *name)).collect();
         let at_leader = || Some(vec![overdue.clone().find(|op| leads(run, op))?]);
         let story = format!(
-            "{} could talk to each other, and served nothing from {} until {}",
+            "{} could talk to each other, and served no {} from {} until {}",
             list(&group),
+            if ops.first().is_some_and(|op| run.load.is_change(op)) { "change" } else { "read" },
             at(from_ns),
             at(until_ns)
         );
         match Option::or_else(at_each, at_leader) {
             Some(ops) => proofs.add_resting_on((kind, None), &ops, || Vec::from_iter(ops.iter().flat_map(|op| premises(op))), || {
-                format!("{story}. That may take {}.", duration(within_ns))
+                format!("{story}. The promise allows {}.", duration(within_ns))
             }),
             None if is_open => proofs.doubt(format!(
                 "{story}, but not each of them was seen to fail a request after the promised time, which a busy machine extends"
@@ -211,16 +218,29 @@ fn judge_finals<'h>(run: &Run<'h>, duty: &Duty, proofs: &mut Proofs<'h>) {
         let is_overdue = ended_ns >= heal_ns && duty.holds(op.node.as_deref(), ended_ns, ended_ns).is_some();
         // A node that names the leader works, and only its route is missing.
         if is_overdue && !may_end_so(run, op) && !(who.is_some() && refers(op)) {
+            // If any node would do, each one's last answer is part of the proof.
+            let late = || {
+                run.history
+                    .ops
+                    .iter()
+                    .rev()
+                    .take_while(|it| it.invoked_ns >= main_phase(run.history).end)
+                    .filter(|it| it.f == op.f)
+            };
+            let others = run.history.contract.nodes.iter().filter(|it| who.is_none() && *it != node(op));
+            let others =
+                others.filter_map(|name| late().find(|it| node(it) == name)).filter(|it| !it.is_ok());
+            let ops = Vec::from_iter([op].into_iter().chain(others));
             proofs.add_resting_on(
                 ("stopped-serving", Some(who.unwrap_or_default())),
-                &[op],
+                &ops,
                 || premises(op),
                 || {
                     let who = who.map_or("no node served".to_owned(), |node| format!("{node} did not serve"));
                     let waited = duration(ended_ns - main_phase(run.history).end);
                     format!(
                         "{waited} after the load, with all faults lifted, {who} its final operations. {}{}",
-                        failure(op),
+                        Vec::from_iter(ops.iter().map(|op| failure(op))).join(". "),
                         finals::advice(run, op)
                     )
                 },

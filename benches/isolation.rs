@@ -4,10 +4,12 @@
 //! same file. Then the library on histories that have been read, from 10,000 transactions to a million, or with `--huge` to
 //! ten million; `--processes` leaves that out.
 
+mod process;
+
 use std::fs::File;
 use std::io::BufWriter;
 use std::path::Path;
-use std::process::{Command, Stdio};
+use std::process::Command;
 use std::time::Instant;
 
 use harness::check::Verdict;
@@ -88,9 +90,11 @@ fn processes(adya: Option<&String>) -> Result<(), Error> {
     let mut measured = vec![(Vec::new(), 0.0_f64); binaries.len()];
     for _ in 0..ROUNDS {
         for (binary, (seconds, peak_mb)) in binaries.iter().zip(&mut measured) {
-            let began = Instant::now();
-            *peak_mb = peak_mb.max(peak_mb_of_check(binary, &history)?);
-            seconds.push(began.elapsed().as_secs_f64());
+            // Both tools check for strict serializability unless they are told otherwise.
+            let cost = process::cost(Command::new(binary).arg("check").arg(&history))?;
+            assert_eq!(cost.code, 0, "{binary} did not find the history valid");
+            *peak_mb = peak_mb.max(cost.peak_mb);
+            seconds.push(cost.seconds);
         }
     }
     println!(
@@ -107,18 +111,4 @@ fn processes(adya: Option<&String>) -> Result<(), Error> {
         );
     }
     Ok(())
-}
-
-/// Both tools check for strict serializability unless they are told otherwise.
-fn peak_mb_of_check(binary: &str, history: &Path) -> Result<f64, Error> {
-    let pid =
-        Command::new(binary).arg("check").arg(history).stdout(Stdio::null()).spawn()?.id() as libc::pid_t;
-    // SAFETY: `rusage` consists of numbers.
-    let (mut status, mut usage) = (0, unsafe { std::mem::zeroed::<libc::rusage>() });
-    // SAFETY: both are valid places for the answers, and nothing else waits for this child.
-    let ended = unsafe { libc::wait4(pid, &mut status, 0, &mut usage) };
-    if ended != pid || status != 0 {
-        return Err(format!("{binary} did not find the history valid: wait status {status}").into());
-    }
-    Ok(usage.ru_maxrss as f64 / 1e3)
 }

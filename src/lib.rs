@@ -23,6 +23,13 @@ macro_rules! eprintln {
     }};
 }
 
+/// The same for text that is laid out already. The standard macro panics if the reader has closed the pipe.
+macro_rules! eprint {
+    ($($part:tt)*) => {{
+        let _ = std::io::Write::write_all(&mut std::io::stderr(), secrets::mask_known(&format!($($part)*)).as_bytes());
+    }};
+}
+
 pub mod attach;
 pub mod checkers;
 pub mod cli;

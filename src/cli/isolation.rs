@@ -13,14 +13,15 @@ use reports::verdict::{EXIT_BROKEN, EXIT_USAGE};
 use workload::Workload;
 
 pub(super) const NEEDS: &[Capability] = &[Capability::Sandbox];
+pub(super) const ACCEPT: &str = "--isolation auto accepts that risk";
 
 #[derive(Args, Clone, Debug, Default)]
 pub struct IsolationArgs {
     /// Isolate nodes from other files, processes and networks: none; auto, as far as this system supports it; full,
-    /// the same with a warning about what is missing, but never as root
+    /// or else end with exit code 4
     #[arg(long, value_enum, value_name = "MODE", default_value_t = IsolationMode::None)]
     pub isolation: IsolationMode,
-    /// End with exit code 4 if full isolation is not supported
+    /// The same as --isolation full
     #[arg(long)]
     pub require_isolation: bool,
     /// With isolation: a folder that appears empty to nodes
@@ -36,27 +37,23 @@ pub enum IsolationMode {
     None,
     /// As far as this system supports it.
     Auto,
-    /// The same, with a warning about what is missing, but not if nodes would be root of this machine.
+    /// Fully, or the run fails.
     Full,
-    /// Fully, or the run fails: as `--require-isolation`.
-    #[value(hide = true)]
-    Required,
 }
 
 impl IsolationArgs {
+    fn mode(&self) -> IsolationMode {
+        if self.require_isolation { IsolationMode::Full } else { self.isolation }
+    }
+
     pub fn is_asked(&self) -> bool {
-        self.require_isolation || self.isolation != IsolationMode::None
+        self.mode() != IsolationMode::None
     }
 
     /// For a command that users see. `--hide` is left out: in a grading it names the other submissions.
     pub fn flags(&self) -> Vec<String> {
-        let mut words = Vec::from_iter(self.require_isolation.then(|| "--require-isolation".to_owned()));
-        if let Some(mode) =
-            self.isolation.to_possible_value().filter(|_| self.isolation != IsolationMode::None)
-        {
-            words.extend(["--isolation".to_owned(), mode.get_name().to_owned()]);
-        }
-        words
+        let mode = self.mode().to_possible_value().filter(|_| self.is_asked());
+        mode.iter().flat_map(|mode| ["--isolation", mode.get_name()]).map(str::to_owned).collect()
     }
 
     /// For a run that the harness starts.
@@ -76,13 +73,13 @@ impl IsolationArgs {
     /// The options of a quiet run in this process, without a folder. Must be called before there is a second thread, and after images
     /// have been built. `has_networks`: [`Workload::has_networks`]; in the user namespace for these, ssh would distrust its own
     /// configuration.
-    pub fn enter(&self, has_networks: bool, is_quiet: bool) -> Result<Options, (u8, String)> {
+    pub fn enter(&self, has_networks: bool) -> Result<Options, (u8, String)> {
         if has_networks {
             // If private networks are not permitted, the run reports that.
             let _ = network::machine::prepare();
         }
         Ok(Options {
-            isolation: isolate(self, is_quiet).map_err(|why| (EXIT_BROKEN, why))?,
+            isolation: isolate(self).map_err(|why| (EXIT_BROKEN, why))?,
             hidden: self.hide.clone(),
             interrupt: interrupt()?,
             results: PathBuf::new(),
@@ -106,8 +103,7 @@ pub fn fail((code, why): (u8, String)) -> u8 {
 }
 
 /// Moves this process to its own network, and tests which isolation is supported; `None` if it was not requested.
-fn isolate(args: &IsolationArgs, is_quiet: bool) -> Result<Option<Isolation>, String> {
-    let required = args.require_isolation || args.isolation == IsolationMode::Required;
+fn isolate(args: &IsolationArgs) -> Result<Option<Isolation>, String> {
     if !args.is_asked() {
         return Ok(None);
     }
@@ -120,18 +116,11 @@ fn isolate(args: &IsolationArgs, is_quiet: bool) -> Result<Option<Isolation>, St
         }
         isolation.parts.insert("net".to_owned(), format!("not: {why}"));
     }
-    let missing = isolation.missing();
-    if required && !(isolation.is_full() && isolation.network) {
-        let missing = missing.join("; ");
-        return Err(format!(
-            "--require-isolation: nodes cannot be isolated from other files, processes and networks: {missing}"
-        ));
-    }
-    if isolation.root && args.isolation == IsolationMode::Full {
+    if args.mode() == IsolationMode::Full && isolation.root {
         return Err(format!("nodes would be root of this machine: {}", isolation.missing_namespaces()));
     }
-    if args.isolation == IsolationMode::Full && !is_quiet {
-        missing.iter().for_each(|line| eprintln!("warning: isolation: {line}"));
+    if args.mode() == IsolationMode::Full && !(isolation.is_full() && isolation.network) {
+        return Err(format!("the sandbox is incomplete: {}; {ACCEPT}", isolation.missing().join("; ")));
     }
     Ok(Some(isolation))
 }

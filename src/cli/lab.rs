@@ -75,7 +75,7 @@ pub fn main(args: &LabArgs) -> Exit {
     if !args.no_open {
         listen::open(&url);
     }
-    let options = args.isolation.enter(workload.has_networks(), false)?;
+    let options = args.isolation.enter(workload.has_networks())?;
     listen::announce(&url);
     let seed = workload.seed;
     // A debugger cannot attach to a traced program, so those of users are traced only on request.

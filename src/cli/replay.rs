@@ -53,10 +53,8 @@ fn moment(text: &str) -> Result<Moment, &'static str> {
 /// Ends with the run's exit code, or with 4 if the replay is not the same.
 pub fn main(args: &ReplayArgs) -> Exit {
     let (results, original, stop_at) = load(args).map_err(usage)?;
-    let options = Options {
-        progress: ProgressMode::choose(args.quiet),
-        ..IsolationArgs::default().enter(false, true)?
-    };
+    let options =
+        Options { progress: ProgressMode::choose(args.quiet), ..IsolationArgs::default().enter(false)? };
     let Some(replay) = original.replay(stop_at, &options).map_err(broken)? else {
         return Ok(EXIT_INTERRUPTED);
     };

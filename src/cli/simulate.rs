@@ -50,5 +50,5 @@ pub(super) fn simulated(folder: &Path, file: &Path) -> ExitCode {
         let options = Options { progress: ProgressMode::Lines, simulation: Some(0), ..options };
         exit_code(simulated::perform_inside(folder, file, &options))
     };
-    IsolationArgs::default().enter(false, true).map_or_else(fail, perform).into()
+    IsolationArgs::default().enter(false).map_or_else(fail, perform).into()
 }

@@ -117,7 +117,11 @@ fn the_reference_has_every_variable() {
     let page = fs::read_to_string(format!("{ROOT}/docs/reference/environment.md")).unwrap();
     let sources = ["src", "crates"].map(|folder| texts(Path::new(ROOT).join(folder), "rs").concat()).concat();
     let constant = Regex::new(r#": &str = "((?:HARNESS|ANTITHESIS)_[A-Z_]+)";"#).unwrap();
-    let names = Vec::from_iter(constant.captures_iter(&sources).map(|found| format!("`{}`", &found[1])));
+    let names = Vec::from_iter(
+        constant
+            .captures_iter(&sources)
+            .map(|found| format!("`{}{}`", &found[1], if found[1].ends_with('_') { "NAME" } else { "" })),
+    );
     assert!(names.len() > 5, "{names:?}");
     assert_eq!(names.iter().find(|name| !page.contains(*name) && !name.contains("_TEST_")), None);
 }

@@ -59,7 +59,7 @@ pub fn main(args: &TryArgs) -> Exit {
         .as_ref()
         .map_or_else(|_| args.overrides.offer().has(Capability::Sandbox), Workload::has_networks);
     loaded.iter().try_for_each(|workload| args.isolation.check(workload))?;
-    let options = args.isolation.enter(has_networks, false)?;
+    let options = args.isolation.enter(has_networks)?;
     let results = tempfile::tempdir().map_err(|error| broken(format!("no temporary folder: {error}")))?;
     let progress = Progress::default();
     let reports = report(progress.clone());

@@ -205,7 +205,7 @@ pub(super) fn tail(file: &mut File) -> io::Result<Vec<String>> {
     let text = String::from_utf8_lossy(&text);
     let lines: Vec<&str> = text.lines().collect();
     let last = &lines[lines.len().saturating_sub(LOG_LINES)..];
-    Ok(last.iter().map(|line| line.chars().take(300).collect()).collect())
+    Ok(last.iter().map(|line| secrets::mask(line).chars().take(300).collect()).collect())
 }
 
 #[cfg(all(test, target_os = "linux"))]

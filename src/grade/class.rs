@@ -220,6 +220,7 @@ fn begin(
         journal.write(&record)?;
         known.add(record);
     }
+    names::place_runs(files, grading.rubric, &grading.part.submissions).map_err(io)?;
     grading.rubric_text.map_or(Ok(()), |text| files.write(Path::new(names::RUBRIC), text))?;
     Ok((journal, known))
 }
@@ -368,7 +369,8 @@ fn run_pending(
         hidden: &grading.hidden(),
         own_network: grading.own_network,
     };
-    let folder = folder_of(grading.out, name).join("runs").join(run_unit::folder_name(id));
+    let above = grading.out.join(names::above_runs(name, item.visible));
+    let folder = above.join("runs").join(run_unit::folder_name(id));
     (grading.tell)(&Event::Began(id, attempts));
     let attempt = with_room(grading.stop, || {
         run_unit::run(&unit, grading.harness, &folder, watch, grading.stop).map_err(|source| GradeError::Io {
@@ -406,7 +408,7 @@ fn run_pending(
         blame,
         why,
         log,
-        folder: relative(&left, &folder_of(grading.out, name)),
+        folder: relative(&left, &above),
         rerun: unit.rerun(hit_limit).map_err(|problems| {
             let titles: Vec<&str> = problems.list.iter().map(|problem| problem.title.as_str()).collect();
             GradeError::Unreadable(format!("{}: {}", problems.source.name, titles.join("; ")))

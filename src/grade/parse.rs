@@ -132,6 +132,9 @@ fn submission(section: &Section<'_>) -> Option<SubmissionRules> {
     let build_timeout = section.field("build-timeout").map_or(Some(usual), |field| time_limit(&field))?;
     let build_network = section.field("build-network").map_or(Some(false), |field| field.truth())?;
     let env = section.field("env").map_or(Some(BTreeMap::new()), |field| texts(&field))?;
+    env.iter()
+        .filter(|(_, value)| !secrets::is_setting(value))
+        .for_each(|(name, value)| secrets::learn(name, value));
     let limits = section.field("limits").map_or(Some(Vec::new()), |field| assignments(&field))?;
     let limits = limits.into_iter().map(|limit| format!("cluster.limits.{limit}")).collect();
     let max_size = section.field("max-size").map_or(Some(50 << 20), |field| field.unit(size, "50MiB"))?;

@@ -115,6 +115,9 @@ pub fn prepare(
             prepared.log = tail(&mut log)?;
             prepared.refused = Some(why + &left + hint(&prepared.log, is_offline));
         }
+        // If the build has taken the name or the space, the log is of no use, and must not stay unmasked.
+        let name = work.join("build.log");
+        secrets::mask_file(&log, &name).or_else(|_| log.set_len(0))?;
     }
     Ok(PreparedSubmission { prepared, dir, rules: rules.clone() })
 }

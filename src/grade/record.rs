@@ -119,7 +119,7 @@ pub struct UnitRecord {
     /// The last lines of a node's log, if the submission could not be run.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub log: Vec<String>,
-    /// The run's folder, relative to the submission's output folder.
+    /// The run's folder, relative to the submission's folder in `submissions` or `hidden`.
     #[serde(default)]
     pub folder: String,
     /// The shell commands with which a student can repeat the run with the same seed.

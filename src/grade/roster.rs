@@ -1,244 +1,245 @@
 //! A gradebook's CSV file as the list of a class's students, and the same table with their points.
 //!
-//! Points are entered only where it is certain whose they are. The roster affects no run and no other output.
+//! Points are entered only where it is certain whose they are, and out of how many. The roster affects no run and no other output.
 
 use std::path::Path;
 
-use unicode_normalization::UnicodeNormalization as _;
-
-use super::outputs::csv_line;
 use super::score::{ClassScore, show};
 use config::{decode_text, list};
 
 mod sheet;
+mod students;
 
-// Headings, as `key` gives them.
-const NAME: &[&str] = &["student", "name", "fullname", "studentname"];
-const FIRST_NAME: &[&str] = &["firstname", "givenname"];
-const LAST_NAME: &[&str] = &["lastname", "surname", "familyname"];
-const ACCOUNT: &[&str] =
-    &["id", "sid", "studentid", "idnumber", "sisuserid", "sisloginid", "username", "email", "emailaddress"];
-/// Of Moodle's grading worksheet, with cells such as `Participant 301`.
-const PARTICIPANT: &[&str] = &["identifier"];
-/// Of Gradescope.
-const SUBMISSION: &[&str] = &["submissionid"];
+use sheet::{Row, Sheet, columns, is_number, key};
+use students::{HEADINGS, PARTICIPANT, Student};
 
 #[derive(Debug)]
 pub struct Roster {
-    header: Vec<String>,
-    /// Each is as long as the header.
-    rows: Vec<Vec<String>>,
+    sheet: Sheet,
+    /// The places of the headings, and of the row `Points Possible` of Canvas.
+    header: usize,
+    possible: Option<usize>,
+    title: String,
+    /// The column of the assignment; `None`: it is added.
+    column: Option<usize>,
     students: Vec<Student>,
+    /// For each student, the most points that the sheet allows, if it says so.
+    maxima: Vec<Option<f64>>,
 }
 
-/// Texts are empty where the roster has nothing.
-#[derive(Debug)]
-struct Student {
-    row: usize,
-    shown: String,
-    /// The [`key`] of the name, beginning with each of its words, as the family name may come first or last.
-    names: Vec<String>,
-    /// Logins, addresses and numbers, as [`account`] gives them.
-    accounts: Vec<String>,
-    /// The number that Canvas or Moodle puts into the names of files.
-    number: String,
-    /// Gradescope's number of the submission, which a team shares.
-    submission: String,
-}
-
-/// A roster with points.
-#[derive(Debug)]
+/// A roster with points. The texts are a sentence each.
+#[derive(Debug, Default)]
 pub struct Gradebook {
     pub csv: String,
+    /// The cells that differ from the roster's.
+    pub changed: Vec<String>,
     /// The students for whom there is no submission.
     pub absent: Vec<String>,
-    /// Why points were not entered, a sentence each.
+    /// Why points were not entered.
     pub open: Vec<String>,
 }
 
-/// What remains of a name when case, spaces and punctuation are ignored. macOS spells accents in the names of files as separate marks.
-fn key(text: &str) -> String {
-    let counts = |c: &char| !(c.is_whitespace() || c.is_ascii_punctuation() || *c == '’');
-    text.nfkd().filter(counts).flat_map(char::to_lowercase).collect()
+/// Points with either decimal mark. `1,000` may be one or a thousand, so it is no number.
+fn points(text: &str) -> Option<f64> {
+    let (whole, fraction) =
+        text.trim_start_matches('-').split_once(['.', ',']).unwrap_or((text.trim_start_matches('-'), "0"));
+    (is_number(whole) && is_number(fraction) && fraction.len() != 3)
+        .then(|| text.replace(',', ".").parse().ok())?
 }
 
-/// Spreadsheets drop the zeros at the start of a number, and may add `.0`.
-fn account(text: &str) -> String {
-    let whole = text.trim_end_matches('0').strip_suffix(['.', ',']).unwrap_or(text);
-    if is_number(whole) { whole.trim_start_matches('0').to_owned() } else { text.to_lowercase() }
-}
-
-fn is_number(text: &str) -> bool {
-    !text.is_empty() && text.bytes().all(|byte| byte.is_ascii_digit())
-}
-
-fn columns(header: &[String], headings: &[&str]) -> Vec<usize> {
-    (0..header.len()).filter(|at| headings.contains(&key(&header[*at]).as_str())).collect()
-}
-
-impl Student {
-    /// `None`: the row is about something else, as are those below the header of Canvas.
-    fn of(row: usize, cells: &[String], header: &[String]) -> Option<Self> {
-        let all = |headings| {
-            columns(header, headings).into_iter().map(|at| cells[at].as_str()).filter(|cell| !cell.is_empty())
-        };
-        let cell = |headings| all(headings).next().unwrap_or_default();
-        let name = match (cell(FIRST_NAME), cell(LAST_NAME)) {
-            ("", "") => cell(NAME).to_owned(),
-            (first, "") => format!("{first} {}", cell(NAME)),
-            (first, last) => format!("{first} {last}"),
-        };
-        let shown =
-            [name.trim(), cell(ACCOUNT), cell(PARTICIPANT)].into_iter().find(|text| !text.is_empty())?;
-        let words: Vec<String> = name.split(|c: char| c.is_whitespace() || c == ',').map(key).collect();
-        let is_canvas = !columns(header, &["section", "sisuserid", "sisloginid"]).is_empty();
-        let number = cell(if is_canvas { &["id"] } else { PARTICIPANT });
-        (key(shown) != "pointspossible").then(|| Student {
-            row,
-            shown: shown.to_owned(),
-            names: (0..words.len()).map(|at| words[at..].concat() + &words[..at].concat()).collect(),
-            accounts: all(ACCOUNT).flat_map(|it| it.split('@').take(1).chain([it])).map(account).collect(),
-            number: account(number.trim_start_matches(|c: char| !c.is_ascii_digit())),
-            submission: account(cell(SUBMISSION)),
-        })
+/// The sheet, and the place of its headings: the first row with the most known ones, under whichever separator gives the most.
+fn table(text: &str) -> Result<(Sheet, usize), String> {
+    let (known, mut best) = (HEADINGS.concat(), (0, None));
+    let mut problem = "it has no column with students; expected a heading such as Student, Name, Last name, Username, Email or ID".to_owned();
+    for separator in [',', ';', '\t'] {
+        match Sheet::parse(text, separator) {
+            Err(line) => problem = format!("line {line} has a quote that is never closed"),
+            Ok(sheet) => {
+                let counts = sheet.rows.iter().map(|row| columns(row, &known).count()).enumerate();
+                if let Some((at, count)) =
+                    counts.rev().max_by_key(|(_, count)| *count).filter(|it| it.1 > best.0)
+                {
+                    best = (count, Some((sheet, at)));
+                }
+            }
+        }
     }
-
-    fn is_called(&self, name: &str) -> bool {
-        let name = key(name);
-        !name.is_empty() && self.names.contains(&name)
-    }
+    best.1.ok_or(problem)
 }
 
 impl Roster {
+    /// Reads the roster for the assignment with this `title`.
+    ///
     /// # Errors
     /// The file cannot be read or is no roster; the sentence has its path.
-    pub fn read(path: &Path) -> Result<Self, String> {
+    pub fn read(path: &Path, title: &str) -> Result<Self, String> {
         let read = || {
             if !path.metadata().map_err(|error| error.to_string())?.is_file() {
                 return Err("expected a CSV file".to_owned());
             }
             let bytes = std::fs::read(path).map_err(|error| error.to_string())?;
-            Self::parse(&decode_text(bytes).map_err(|why| format!("{why}; save it as \"CSV UTF-8\""))?)
+            Self::parse(&decode_text(bytes).map_err(|why| format!("{why}; save it as \"CSV UTF-8\""))?, title)
         };
         read().map_err(|why| format!("{}: {why}", path.display()))
     }
 
-    fn parse(text: &str) -> Result<Self, String> {
-        let known = [NAME, FIRST_NAME, LAST_NAME, ACCOUNT, PARTICIPANT].concat();
-        // The header is the first row with the most known headings, under whichever separator gives the most.
-        let (mut most, mut table) = (0, Vec::new());
-        let mut problem = "it has no column with students; expected a heading such as Student, Name, Last name, Username, Email or ID".to_owned();
-        for separator in [',', ';', '\t'] {
-            let rows = sheet::rows(text, separator).unwrap_or_else(|line| {
-                problem = format!("line {line} has a quote that is never closed");
-                Vec::new()
-            });
-            for (at, (_, row)) in rows.iter().enumerate() {
-                let count = columns(row, &known).len();
-                if count > most {
-                    (most, table) = (count, rows[at..].to_vec());
-                }
-            }
+    fn parse(text: &str, title: &str) -> Result<Self, String> {
+        let (sheet, header) = table(text)?;
+        let headings = &sheet.rows[header];
+        let below = || {
+            sheet.rows.iter().enumerate().skip(header + 1).filter(|(_, row)| row.texts().ne(headings.texts()))
+        };
+        if let Some((_, row)) = below().find(|(_, row)| row.width() > headings.width()) {
+            let (line, has, expected) = (row.line, row.width(), headings.width());
+            return Err(format!("line {line} has {has} cells; expected {expected}, one for each heading"));
         }
-        let mut table = table.into_iter();
-        let (_, mut header) = table.next().ok_or(problem)?;
-        while header.pop_if(|heading| heading.is_empty()).is_some() {}
-        let mut rows = Vec::new();
-        for (line, mut row) in table {
-            if row.iter().skip(header.len()).any(|cell| !cell.is_empty()) {
-                return Err(format!(
-                    "line {line} has {} cells; expected {}, one for each heading",
-                    row.len(),
-                    header.len()
-                ));
-            }
-            row.resize(header.len(), String::new());
-            rows.extend((row != header).then_some(row));
-        }
-        let students: Vec<Student> =
-            rows.iter().enumerate().filter_map(|(at, row)| Student::of(at, row, &header)).collect();
+        let mut students = Vec::from_iter(below().filter_map(|(at, row)| Student::of(at, row, headings)));
+        let possible =
+            students.extract_if(.., |one| key(&one.shown) == "pointspossible").last().map(|one| one.row);
         if students.is_empty() {
             return Err("it has no students; expected a row for each below the headings".to_owned());
         }
-        Ok(Roster { header, rows, students })
-    }
-
-    /// For each author of the submission with this name, the students who may be meant.
-    fn authors(&self, name: &str) -> Vec<Vec<&Student>> {
-        let those = |fits: &dyn Fn(&Student) -> bool| {
-            self.students.iter().filter(|one| fits(one)).collect::<Vec<_>>()
+        let mut roster = Roster {
+            sheet,
+            header,
+            possible,
+            title: title.to_owned(),
+            column: None,
+            students,
+            maxima: Vec::new(),
         };
-        let rest = name.strip_prefix("submission_").unwrap_or_default();
-        let (number, team) = rest.split_once(' ').unwrap_or((rest, ""));
-        if is_number(number) {
-            return match those(&|one| one.submission == number) {
-                all if all.is_empty() => {
-                    team.split(" + ").map(|name| those(&|one| one.is_called(name))).collect()
-                }
-                all => all.into_iter().map(|one| vec![one]).collect(),
-            };
-        }
-        let whole = those(&|one| one.accounts.contains(&account(name)) || one.is_called(name));
-        match name.rsplit_once('_').filter(|(_, number)| whole.is_empty() && is_number(number)) {
-            // Somebody with the same name and another number is somebody else.
-            Some((name, number)) => {
-                vec![those(&|one| one.number == number || one.number.is_empty() && one.is_called(name))]
-            }
-            None => vec![whole],
-        }
+        roster.column = roster.find_column()?;
+        roster.maxima =
+            roster.students.iter().map(|one| roster.maximum(one.row)).collect::<Result<_, _>>()?;
+        Ok(roster)
     }
 
-    /// The column for the assignment with this title. Canvas adds a number to it, as in `Lab 2 (4711)`.
-    fn column(&self, title: &str) -> Option<usize> {
-        if !columns(&self.header, PARTICIPANT).is_empty() {
-            return columns(&self.header, &["grade"]).pop();
+    fn headings(&self) -> &Row {
+        &self.sheet.rows[self.header]
+    }
+
+    fn named(&self, heading: &str) -> Option<usize> {
+        columns(self.headings(), &[heading]).next()
+    }
+
+    /// Canvas adds a number to the title, as in `Lab 2 (4711)`, and Blackboard `[Total Pts: 100 Score] |4711`.
+    fn find_column(&self) -> Result<Option<usize>, String> {
+        if columns(self.headings(), PARTICIPANT).next().is_some() && self.named("grade").is_some() {
+            return Ok(self.named("grade"));
         }
-        self.header.iter().position(|heading| {
+        let fits = |heading: &str| {
             let numbered =
                 heading.rsplit_once(" (").filter(|(_, rest)| is_number(rest.trim_end_matches(')')));
-            heading.eq_ignore_ascii_case(title)
-                || numbered.is_some_and(|(bare, _)| bare.eq_ignore_ascii_case(title))
-        })
+            let bare = numbered.or(heading.split_once(" [Total Pts: ")).map(|(bare, _)| bare);
+            bare.into_iter().chain([heading]).any(|it| {
+                it.split_whitespace()
+                    .map(str::to_lowercase)
+                    .eq(self.title.split_whitespace().map(str::to_lowercase))
+            })
+        };
+        match Vec::from_iter(self.headings().texts().enumerate().filter(|(_, heading)| fits(heading)))[..] {
+            [] => Ok(None),
+            [(only, _)] => Ok(Some(only)),
+            [(_, one), (_, other), ..] => {
+                Err(format!("`{one}` and `{other}` both fit the rubric's name; expected one such column"))
+            }
+        }
     }
 
-    /// Enters the points of the assignment with this `title`. Other cells stay as they are.
-    pub fn fill(&self, title: &str, class: &ClassScore) -> Gradebook {
-        let (mut absent, mut open) = (Vec::new(), Vec::new());
+    /// The most points that the sheet allows in this row, if it says so.
+    fn maximum(&self, row: usize) -> Result<Option<f64>, String> {
+        let beside = [&format!("{}maxpoints", key(&self.title)), "maximumgrade", "maxpoints", "scale"];
+        let in_heading = self.column.and_then(|at| self.headings().text(at).split_once(" [Total Pts: "));
+        let (row, text) =
+            match (self.possible.zip(self.column), in_heading, beside.iter().find_map(|it| self.named(it))) {
+                (Some((possible, column)), ..) => (possible, self.sheet.rows[possible].text(column)),
+                (_, Some((_, rest)), _) => {
+                    (self.header, rest.trim_start_matches("up to ").split([' ', ']']).next().unwrap_or(rest))
+                }
+                (.., Some(column)) => (row, self.sheet.rows[row].text(column)),
+                _ => return Ok(None),
+            };
+        let line = self.sheet.rows[row].line;
+        let why = || {
+            format!(
+                "line {line} has the maximum `{text}`; expected a number above 0, such as 100, to which the points are scaled"
+            )
+        };
+        points(text).filter(|most| *most > 0.0).map(Some).ok_or_else(why)
+    }
+
+    /// Enters the points. Other cells stay as they are.
+    pub fn fill(&self, class: &ClassScore) -> Gradebook {
+        let (mut book, mut sheet) = (Gradebook::default(), self.sheet.clone());
         // For each row, the submissions that may be its student's, and whether that is certain.
-        let mut claims = vec![Vec::new(); self.rows.len()];
+        let mut claims = vec![Vec::new(); sheet.rows.len()];
         for scored in &class.submissions {
-            for meant in self.authors(&scored.name) {
+            let authors = students::authors(&self.students, &scored.name).unwrap_or_else(|other| {
+                book.open.push(format!("{} has the id of {}, but another name", scored.name, other.shown));
+                Vec::new()
+            });
+            for meant in authors {
                 meant.iter().for_each(|one| claims[one.row].push((scored, meant.len() == 1)));
                 match meant.len() {
-                    0 => open.push(format!("{} is by somebody who is not in the roster", scored.name)),
+                    0 => book.open.push(format!("{} is by somebody who is not in the roster", scored.name)),
                     1 => {}
-                    count => open.push(format!("{} fits {count} students of the roster", scored.name)),
+                    count => book.open.push(format!("{} fits {count} students of the roster", scored.name)),
                 }
             }
         }
-        let (mut header, mut rows) = (self.header.clone(), self.rows.clone());
-        let column = self.column(title).unwrap_or_else(|| {
-            header.push(title.to_owned());
-            rows.iter_mut().for_each(|row| row.push(String::new()));
-            self.header.len()
-        });
-        for Student { row, shown, .. } in &self.students {
+        let column = self.column.unwrap_or(self.headings().width());
+        let mark = self.sheet.decimal_mark(self.sheet.rows.iter().map(|row| row.text(column)));
+        let written = |points: f64| show(points).replace('.', &mark.to_string());
+        if self.column.is_none() {
+            (self.header..sheet.rows.len())
+                .filter(|row| self.sheet.rows[*row].width() > 0)
+                .for_each(|row| sheet.set(row, column, ""));
+            sheet.set(self.header, column, &self.title);
+            book.changed.push(format!("the column {} is new", self.title));
+            if let Some((row, any)) = self.possible.zip(class.submissions.first()) {
+                sheet.set(row, column, &written(any.points().1));
+            }
+        }
+        let may_change = self.named("gradecanbechanged");
+        for (Student { row, shown, .. }, most) in self.students.iter().zip(&self.maxima) {
+            let cells = &self.sheet.rows[*row];
+            let old = cells.text(column);
             match &claims[*row][..] {
-                [] => absent.push(shown.clone()),
+                [] => book.absent.push(shown.clone()),
                 [(_, false)] => {}
                 [(scored, _)] if scored.needs_review() => {
-                    open.push(format!("the submission of {shown} needs a review"))
+                    book.open.push(format!("the submission of {shown} needs a review"))
                 }
-                [(scored, _)] => rows[*row][column] = show(scored.points().0),
+                [_] if may_change.is_some_and(|at| key(cells.text(at)) == "no") => {
+                    book.open.push(format!("the grade of {shown} is locked"))
+                }
+                [_] if !["", "needsgrading"].contains(&&*key(old)) && points(old).is_none() => {
+                    book.open.push(format!("{shown} has the mark {old}, which stays"))
+                }
+                [(scored, _)] => {
+                    let (own, of) = scored.points();
+                    let scale = most.filter(|most| *most != of);
+                    let new = written(scale.map_or(own, |most| own * most / of));
+                    if points(old) != points(&new) {
+                        sheet.set(*row, column, &new);
+                        let scaled = scale.map(|most| {
+                            format!(" of {} ({} of {} points)", written(most), written(own), written(of))
+                        });
+                        let was = Some(old).filter(|old| !old.is_empty()).map(|old| format!(", was {old}"));
+                        let line = cells.line;
+                        book.changed.push(format!(
+                            "line {line}, {shown}: {new}{}",
+                            String::from_iter(scaled.into_iter().chain(was))
+                        ));
+                    }
+                }
                 several => {
                     let names: Vec<&str> = several.iter().map(|(scored, _)| scored.name.as_str()).collect();
-                    open.push(format!("{shown} fits the submissions {}", list(&names, "and")));
+                    book.open.push(format!("{shown} fits the submissions {}", list(&names, "and")));
                 }
             }
         }
-        // Without the byte order mark, Excel garbles names.
-        let csv = [header].iter().chain(&rows).fold("\u{feff}".to_owned(), |csv, row| csv + &csv_line(row));
-        Gradebook { csv, absent, open }
+        Gradebook { csv: sheet.render(), ..book }
     }
 }
 

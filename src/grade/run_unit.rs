@@ -8,6 +8,7 @@ use std::process::Command;
 use std::time::Duration;
 
 use super::layout;
+use super::outputs::names::EARLIER;
 use super::prepare::own_settings;
 use super::record::UnitId;
 use super::rubric::{Rubric, RubricItem};
@@ -116,7 +117,7 @@ impl Unit<'_> {
                 })
             }
         });
-        Ok(lines.join("\n"))
+        Ok(secrets::mask(&lines.join("\n")).into_owned())
     }
 }
 
@@ -161,7 +162,9 @@ pub fn run(
     }
     for table in &unit.item.tables {
         for (name, value) in &unit.rubric.submission.env {
-            command.arg("--set").arg(format!("{table}.env.{name}={}", toml::Value::from(value.as_str())));
+            command
+                .arg("--set")
+                .arg(format!("{table}.env.{name}={}", toml::Value::from(secrets::conceal(name, value))));
         }
     }
     if !unit.item.set.iter().any(|set| set.starts_with("settle.at-most")) {
@@ -171,6 +174,7 @@ pub fn run(
     command.args(unit.hidden.iter().flat_map(|folder| [OsStr::new("--hide"), folder.as_os_str()]));
     command.arg("--results");
     super::child::clean_environment(&mut command);
+    command.envs(secrets::for_child());
     command.arg(folder.join("results"));
     command.stdout(File::create(&out)?).stderr(File::create(&err)?);
     if unit.own_network {
@@ -189,8 +193,6 @@ pub fn run(
 pub fn folder_name(unit: &UnitId) -> String {
     format!("{}-{}", title::file_name(&unit.item), unit.repeat)
 }
-
-pub const EARLIER: &str = ".earlier-";
 
 /// Renames the folder of an earlier attempt, which a student may ask to see.
 fn set_aside(folder: &Path) -> io::Result<()> {

@@ -116,6 +116,15 @@ impl ItemScore {
 }
 
 impl SubmissionScore {
+    /// What a student may see of it, and the rest.
+    pub fn by_visibility(&self) -> [SubmissionScore; 2] {
+        [true, false].map(|visible| SubmissionScore {
+            items: self.items.iter().filter(|item| item.visible == visible).cloned().collect(),
+            name: self.name.clone(),
+            refused: self.refused.clone(),
+        })
+    }
+
     /// The points, and the maximum.
     pub fn points(&self) -> (f64, f64) {
         let (points, of) = self

@@ -10,10 +10,10 @@ use std::path::{Path, PathBuf};
 
 use super::grading::Grading;
 use super::journal::{JOURNAL, KnownResults};
-use super::outputs::names::{self, OF_CLASS, RUBRIC, SUBMISSIONS, folder_of};
+use super::outputs::names::{self, EARLIER, OF_CLASS, RUBRIC, SUBMISSIONS, folder_of};
 use super::plan::{self, Fingerprints, VERSION};
 use super::record::Superseded;
-use super::run_unit::{EARLIER, folder_name};
+use super::run_unit::folder_name;
 use super::{intake, tree};
 use crate::output::OwnFiles;
 
@@ -55,8 +55,10 @@ pub fn outdated(
         }
     }
     let mut moved: Vec<PathBuf> = superseded.submissions.iter().map(|name| own(name).join("work")).collect();
-    for unit in &superseded.units {
-        let run = |suffix: String| own(&unit.submission).join("runs").join(folder_name(unit) + &suffix);
+    for (unit, is_visible) in superseded.units.iter().flat_map(|unit| [(unit, true), (unit, false)]) {
+        let run = |suffix: String| {
+            names::above_runs(&unit.submission, is_visible).join("runs").join(folder_name(unit) + &suffix)
+        };
         let earlier = (1..u32::MAX).map(|number| run(format!("{EARLIER}{number}")));
         moved.extend(earlier.take_while(|path| out.join(path).exists()).chain([run(String::new())]));
     }

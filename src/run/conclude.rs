@@ -84,7 +84,7 @@ pub(super) fn check(
 pub(super) fn report(folder: &Folder, record: &RunRecord, results: &mut Results) {
     let page = page::render(results, &page::RunFiles::read(folder.root(), results, Some(record)));
     let mut write = |path: PathBuf, text: &dyn Fn(&Results) -> String| {
-        let Err(error) = file::replace(&path, &text(results)) else { return };
+        let Err(error) = file::replace(&path, &secrets::mask_known(&text(results))) else { return };
         if disk::is_full(&error) && results.full_disk().is_none() {
             results.failures.insert(0, full_disk(disk::sentence(folder.root().display(), &error)));
         }
@@ -112,18 +112,24 @@ fn facts(
     folder: &Folder,
     started: SystemTime,
     began: Instant,
-    outcome: Outcome,
+    mut outcome: Outcome,
 ) -> RunFacts {
-    let LoadOutcome { asked_rate, skipped, not_understood } = outcome.load.unwrap_or_default();
+    let LoadOutcome { asked_rate, skipped, mut not_understood } = outcome.load.unwrap_or_default();
+    let mask = |text: &mut String| *text = secrets::mask(text).into_owned();
+    let masked =
+        |(name, value): (&String, &String)| (name.clone(), secrets::mask_value(name, value).into_owned());
+    outcome.failures.iter_mut().flat_map(|it| it.log.iter_mut().chain([&mut it.what])).for_each(mask);
+    outcome.notes.iter_mut().for_each(mask);
+    not_understood.iter_mut().flat_map(|it| [&mut it.raw, &mut it.why]).for_each(mask);
     RunFacts {
         workload: workload.name.clone(),
         file: workload.file.display().to_string(),
         seed: workload.seed,
-        vars: workload.vars.clone(),
-        cell: options.cell.iter().cloned().collect(),
+        vars: workload.vars.iter().map(masked).collect(),
+        cell: options.cell.iter().map(|(name, value)| masked((name, value))).collect(),
         started: humantime::format_rfc3339_seconds(started).to_string(),
         duration_ms: u64::try_from(began.elapsed().as_millis()).unwrap_or(u64::MAX),
-        rerun: options.rerun.clone(),
+        rerun: secrets::mask(&options.rerun).into_owned(),
         folder: Some(shown(folder)),
         asked_rate,
         clients: u64::from(workload.load.clients),

@@ -186,7 +186,11 @@ impl Trials {
     pub fn fails_again(&self, folder: &Path, stop: Stop<'_>) -> bool {
         let replay = || {
             let mut command = Command::new(std::env::current_exe()?);
-            command.args(["replay", "--quiet", "--"]).arg(folder).stderr(Stdio::null());
+            command
+                .args(["replay", "--quiet", "--"])
+                .arg(folder)
+                .envs(secrets::for_child())
+                .stderr(Stdio::null());
             process::run(&mut command, None, stop)
         };
         self.are_simulated && replay().is_ok_and(|ended| ended.status.code() == Some(EXIT_INVALID.into()))
@@ -215,6 +219,7 @@ impl Trials {
             .args(&self.flags)
             .args(order.iter().flat_map(|order| ["--simulate".to_owned(), format!("--order={order}")]));
         // A trial that fails is no failure of the CI job, and does not belong in its summary.
+        command.envs(secrets::for_child());
         command.env_remove("GITHUB_ACTIONS").stdout(File::create(&printed)?).stderr(File::create(&said)?);
         // With a limit, one that does not end when it is asked to is killed. Its faults would then stay in a cluster that
         // outlives it.

@@ -38,6 +38,7 @@ fn a_program_gets_its_points_however_it_is_packed_and_nobody_is_left_out() {
     fs::write(root.join("submissions.zip"), download).unwrap();
     let mut command = lab.command();
     command.args(["grade", "submissions.zip", "--rubric", "rubric.toml", "--out", "out", "--format", "csv"]);
+    command.arg("--isolation=auto");
     let output = command.output().unwrap();
     lab.nothing_left();
     assert_eq!(output.status.code(), Some(3), "{output:?}");

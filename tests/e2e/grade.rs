@@ -66,6 +66,8 @@ pub fn grade_by(lab: &Lab, out: &str, more: &[&str], change: impl Fn(&mut Comman
     let mut command = lab.command();
     change(&mut command);
     command.args(["grade", "class", "--rubric", "rubric.toml", "--out", out]).args(more);
+    // `cargo test` also passes without namespaces.
+    command.args((!more.contains(&"--require-isolation")).then_some("--isolation=auto"));
     let output = command.output().unwrap();
     lab.nothing_left();
     output
@@ -216,7 +218,18 @@ fn runs_as_the_feedback_says(lab: &Lab, name: &str, feedback: &str) {
 /// Kills the grading when only a part of the runs is complete, then repeats the command.
 fn killed_and_resumed(lab: &Lab) {
     let mut command = lab.command();
-    command.args(["grade", "class", "--rubric", "rubric.toml", "--out", "killed", "--jobs", "1", "--quiet"]);
+    command.args([
+        "grade",
+        "class",
+        "--rubric",
+        "rubric.toml",
+        "--out",
+        "killed",
+        "--isolation=auto",
+        "--jobs",
+        "1",
+        "--quiet",
+    ]);
     let mut child = command.stdout(Stdio::null()).stderr(Stdio::null()).spawn().unwrap();
     let journal: PathBuf = lab.dir.path().join("killed/grading.jsonl");
     let units = || {
@@ -407,7 +420,17 @@ fn each_run_starts_with_the_folder_as_built() {
     let build = "build = \"sh -c 'test -z \\\"$SECRET\\\" && mkdir -p $XDG_CACHE_HOME && echo > $TMPDIR/y && echo > made'\"\nrequires";
     std::fs::write(&rubric, text.replace("requires", build)).unwrap();
     let mut command = lab.command();
-    command.args(["grade", "class", "--rubric", "rubric.toml", "--out", "out", "--jobs", "2"]);
+    command.args([
+        "grade",
+        "class",
+        "--rubric",
+        "rubric.toml",
+        "--out",
+        "out",
+        "--jobs",
+        "2",
+        "--isolation=auto",
+    ]);
     let output = command.env("SECRET", "token").output().unwrap();
     expect_code(&output, 0);
     let csv = std::fs::read_to_string(lab.dir.path().join("out/grades.csv")).unwrap();
@@ -484,7 +507,7 @@ fn a_rubric_with_a_shard_and_alternatives_is_tested_by_its_references() {
     }
     let test = |rubric: &str, names: &[&str], code| {
         std::fs::write(path("rubric.toml"), rubric).unwrap();
-        let words = ["grade", "--rubric", "rubric.toml", "--out", "out", "--references"];
+        let words = ["grade", "--rubric", "rubric.toml", "--out", "out", "--isolation=auto", "--references"];
         let output = lab.command().args(words).args(names).output().unwrap();
         lab.nothing_left();
         assert_eq!(output.status.code(), Some(code), "{output:?}");

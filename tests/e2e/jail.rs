@@ -71,7 +71,7 @@ fn jailed(lab: &Lab, more: &[&str]) -> Ended {
     let ended = lab.run(&[&["--json", "--quiet", "--require-isolation"], more].concat());
     let isolation = &ended.json()["isolation"];
     assert_eq!([&isolation["files"], &isolation["signals"], &isolation["network"]], [true, true, true]);
-    assert!(ended.json()["rerun"].as_str().unwrap().contains(" --require-isolation "));
+    assert!(ended.json()["rerun"].as_str().unwrap().contains(" --isolation full "));
     ended
 }
 
@@ -406,10 +406,10 @@ fn missing_support_for_sandboxes_is_reported() {
     };
     require("unshare");
     let lab = lab_of(&Spec::new("forbidden"));
-    let refused = by(&lab, wrapped(), &["--require-isolation"]);
+    let refused = by(&lab, wrapped(), &["--isolation", "full"]);
     let said = String::from_utf8_lossy(&refused.stderr);
     assert_eq!(refused.status.code(), Some(4), "{said}");
-    assert!(said.contains("--require-isolation") && said.contains("mount is not in force"), "{said}");
+    assert!(said.contains("--isolation auto") && said.contains("mount is not in force"), "{said}");
     assert!(lab.folders().is_empty(), "nothing was run");
 
     let output = by(&lab, wrapped(), &["--isolation", "auto"]);

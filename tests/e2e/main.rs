@@ -60,6 +60,7 @@ mod recorded;
 mod redis;
 mod refusals;
 mod reticent;
+mod secrets;
 mod selftest;
 mod serve;
 mod sets;

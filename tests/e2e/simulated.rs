@@ -34,8 +34,17 @@ fn after(line: &str) -> Spec {
 
 fn is_repeatable(spec: Spec) {
     let run = |seed| {
-        let (lab, ended) = spec.run_with(&[&FLAGS[..], &["--seed", seed]].concat());
-        let results = ended.expect_code(0).json();
+        let lab = spec.lab();
+        let mut command = lab.command();
+        command
+            .arg("run")
+            .arg(lab.file())
+            .arg("--results")
+            .arg(lab.results())
+            .args(FLAGS)
+            .args(["--seed", seed]);
+        command.env("HARNESS_DATE", "2030-01-31T12:00:00Z");
+        let results = lab.start_command(command).wait().expect_code(0).json();
         assert!(
             results["simulated"] == true && results["notes"].to_string().contains("data races and slow code"),
             "{results}"
@@ -88,6 +97,21 @@ fn calls_do_what_they_do_in_real_time() {
 fn a_thread_that_works_is_not_slowed_down_as_one_that_polls_is() {
     let (_, seen) = printed_by(&python("simulated/work.py"));
     assert_eq!(seen, "write False\nread False\nsend False\npoll True\nread at the end True\n");
+}
+
+#[test]
+#[ignore = "slow tier: needs namespaces"]
+fn nodes_have_the_environment_and_the_date_of_a_real_run_and_so_has_a_replay() {
+    let lab = after("echo $BUG ${#API_TOKEN} $(date +%s) >seen").lab();
+    let mut command = lab.command();
+    command.arg("run").arg(lab.file()).arg("--results").arg(lab.results()).args(FLAGS);
+    command.envs([("BUG", "1"), ("API_TOKEN", "made-up-4711")]);
+    lab.start_command(command).wait().expect_code(0);
+    let seen = fs::read_to_string(lab.folder().join("nodes/A/seen")).unwrap();
+    let date = std::time::Duration::from_secs(seen.trim().strip_prefix("1 12 ").unwrap().parse().unwrap());
+    assert!((std::time::UNIX_EPOCH + date).elapsed().unwrap().as_secs() < 3600);
+    assert!(!fs::read_to_string(lab.folder().join("simulation.json")).unwrap().contains("made-up"));
+    assert!(replay(&lab, &[]).expect_code(0).stdout.contains("The replay was verified"));
 }
 
 fn is_refused(line: &str, why: &str) {

@@ -31,6 +31,7 @@ pub fn read_as(path: &Path, what: &str) -> Result<(Source, Table), Problems> {
         ));
     }
     let text = decode_text(bytes).map_err(|title| whole(title, Some("save it as UTF-8".to_owned())))?;
+    secrets::learn_file(path, &text);
     parse(&name, text)
 }
 

@@ -78,7 +78,7 @@ pub(super) fn settled(results: &Results) -> Option<String> {
             }
             match results.measured(Measures::Agreement).filter(is_excused).map(|check| check.excused) {
                 Some(keys) => format!(
-                    "The replicas still differ in {keys} {}. The declared durability allows that: a killed node may forget to which \
+                    "The replicas still differ in {keys} {}. `may-diverge` allows that: a killed node may forget to which \
                      nodes it had yet to send a write",
                     if keys == 1 { "key" } else { "keys" }
                 ),

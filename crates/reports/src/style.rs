@@ -269,10 +269,10 @@ fn painted(style: &Style, text: &str, paint: impl Fn(usize, &str) -> Option<Pain
 
 /// Makes control characters visible (`\x1b` for an escape), except line feeds, so that a node's output cannot control
 /// the terminal or forge lines of the report. Also handles characters that change the writing direction, and
-/// [commands to CI systems](crate::ci_log).
+/// [commands to CI systems](crate::ci_log), and masks credentials.
 pub fn clean(text: &str) -> String {
     let mut out = String::with_capacity(text.len());
-    for letter in text.chars() {
+    for letter in secrets::mask(text).chars() {
         match letter {
             '\n' => out.push('\n'),
             '\t' => out.push(' '),

@@ -15,6 +15,8 @@ pub struct Job {
     pub cwd: PathBuf,
     pub umask: u32,
     pub seed: u64,
+    /// How far the wall clock is ahead of the monotonic one: whole seconds.
+    pub epoch: u64,
     /// Gets [`SCHEDULE`] and [`OUTPUT`]. Programs see it at `place`, so that its name cannot change what they do.
     pub folder: PathBuf,
     /// A name in a folder that exists, and whose content is hidden.
@@ -42,6 +44,8 @@ pub struct Report {
     pub hash: u64,
     /// The paths that programs have tried to execute or to read.
     pub inputs: BTreeSet<String>,
+    /// Those of them that programs have written too.
+    pub written: BTreeSet<String>,
 }
 
 #[derive(Debug, Serialize, Deserialize)]

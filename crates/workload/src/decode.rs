@@ -195,6 +195,7 @@ pub(super) fn decode_changed(
     let now = ids(&root);
     sections::matrix::choose(&mut root, overrides);
     vars::override_vars(&mut root, overrides, &mut problems);
+    problems.extend(super::concealed::reveal(&mut root));
     root.fill(KEYS);
     let protocol = root.table("client").and_then(|client| client.get("protocol"));
     if protocol.is_some_and(|entry| client::is_maelstrom(&entry.node.val)) {

@@ -31,6 +31,7 @@ mod backend;
 mod bounded;
 mod command;
 mod compose;
+mod concealed;
 mod container;
 mod decode;
 pub mod fault;
@@ -292,7 +293,7 @@ pub struct Workload {
     pub warnings: Vec<String>,
     /// What was assumed or ignored of a Compose file or an image, in sentences without a full stop.
     pub assumed: Vec<String>,
-    /// The file with overrides and defaults, as TOML: `workload.toml` in the results.
+    /// The file with overrides and defaults, and with marks for its secrets, as TOML: `workload.toml` in the results.
     pub resolved: String,
 }
 

@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use toml::{Table, Value};
 
+use super::concealed::conceal;
 use super::render::harness_word;
 use super::{ScheduledRequest, Workload};
 use crate::fault::schedule::LONGEST;
@@ -94,9 +95,11 @@ impl fmt::Display for PlainWorkload {
         // Cannot fail, as it was read from TOML.
         out.write_str(&toml::to_string_pretty(&self.settings).unwrap_or_default())?;
         for fault in &self.faults {
-            writeln!(out, "\n[[fault]]  # {}", fault.label.replace(char::is_control, " "))?;
+            writeln!(out, "\n[[fault]]  # {}", secrets::mask(&fault.label).replace(char::is_control, " "))?;
             // Each value stays on one line, also a table.
-            self.fault(fault).iter().try_for_each(|(key, value)| writeln!(out, "{key} = {value}"))?;
+            self.fault(fault)
+                .into_iter()
+                .try_for_each(|(key, value)| writeln!(out, "{key} = {}", conceal(key, value)))?;
         }
         self.requests.iter().try_for_each(|scheduled| write!(out, "\n[[request]]\n{}", request(scheduled)))
     }

@@ -264,6 +264,15 @@ fn render_spec(
     // Quoted only in the command, which is split into words.
     values.insert("dir".to_owned(), Value::from(dir.display().to_string()));
     values.insert("harness".to_owned(), Value::from(harness_path()));
+    for value in values.values_mut() {
+        // The harness has quoted it, when it made the name of a file absolute.
+        let quoted = value.as_str().and_then(|text| text.strip_prefix("'/")).and(value.as_str());
+        if let Some(Ok([path])) =
+            quoted.and_then(|text| shell_words::split(text).ok()).map(<[String; 1]>::try_from)
+        {
+            *value = path.into();
+        }
+    }
     let mut total = 0;
     let mut render = |template: &str| template::count(template::render(template, &values)?, &mut total);
     let mut variables = |table: &str, templates: &BTreeMap<String, String>| {

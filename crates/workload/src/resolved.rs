@@ -94,7 +94,7 @@ pub(super) fn resolved(workload: &Workload, root: &Table, workload_dir: &Path) -
     );
     put("load", "route", table(&load.routes, |route| route.name().into()));
     // Cannot fail, as all types used are supported by TOML.
-    toml::to_string_pretty(&document)
+    toml::to_string_pretty(&super::concealed::conceal("", Value::Table(document)))
         .unwrap_or_else(|error| format!("# the workload cannot be written: {error}\n"))
 }
 

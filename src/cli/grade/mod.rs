@@ -13,7 +13,7 @@ mod progress;
 use progress::Progress;
 
 use super::exit::{broken, usage};
-use super::isolation::interrupt;
+use super::isolation::{ACCEPT, interrupt};
 use super::names::{self, Notes};
 use super::overrides::show_errors;
 use super::run::{print_exactly, prints_to_log};
@@ -23,7 +23,7 @@ use crate::grade::discover::{self, DiscoverError, Download, Submission};
 use crate::grade::journal::{JOURNAL, Journal, KnownResults};
 use crate::grade::merge;
 use crate::grade::outputs;
-use crate::grade::outputs::names::{RUBRIC, SUBMISSIONS};
+use crate::grade::outputs::names::{GRADEBOOK, RUBRIC, SUBMISSIONS};
 use crate::grade::prepare::BuildIsolation;
 use crate::grade::reference::{self, Outcome};
 use crate::grade::roster::Roster;
@@ -73,9 +73,11 @@ pub struct GradeArgs {
     /// What to print at the end
     #[arg(long, value_enum, default_value_t = Format::Table)]
     pub format: Format,
-    /// End with exit code 4 unless each run has its own network, and nodes are isolated from other files and
-    /// processes
-    #[arg(long)]
+    /// full: end with exit code 4 unless the sandbox is complete; auto: accept the risk, as in a container with one submission
+    #[arg(long, value_name = "MODE", value_parser = ["full", "auto"], default_value = "full")]
+    pub isolation: String,
+    /// The same as --isolation full
+    #[arg(long, conflicts_with = "isolation")]
     pub require_isolation: bool,
     /// Do not show progress
     #[arg(long, short)]
@@ -145,14 +147,23 @@ fn grade_and_show(
     text: Option<&str>,
     out: &Path,
 ) -> Result<Option<u8>, (u8, String)> {
-    let roster =
-        args.roster.as_ref().map(|roster| gradebook::begin(roster, out)).transpose().map_err(usage)?;
+    let roster = args
+        .roster
+        .as_ref()
+        .map(|roster| gradebook::begin(roster, &rubric.name, out))
+        .transpose()
+        .map_err(usage)?;
+    let had_gradebook = out.join(GRADEBOOK).exists();
     let done = if args.merge { merge(args, rubric, text, out) } else { grade(args, rubric, text, out) };
+    if had_gradebook && roster.is_none() && !out.join(GRADEBOOK).exists() {
+        eprintln!(
+            "note: the points have changed, so {GRADEBOOK} was moved to superseded/; --roster writes a new one"
+        );
+    }
     let Some((class, known)) = done? else { return Ok(None) };
     let code = show(args, rubric, (&class, &known), out);
-    let is_entered = roster
-        .map_or(Ok(true), |roster| gradebook::write(&roster, &rubric.name, &class, out))
-        .map_err(not_written)?;
+    let is_entered =
+        roster.map_or(Ok(true), |roster| gradebook::write(&roster, &class, out)).map_err(not_written)?;
     Ok(Some(if code == EXIT_VALID && !is_entered { EXIT_UNKNOWN } else { code }))
 }
 
@@ -198,20 +209,6 @@ fn grade(args: &GradeArgs, rubric: &Rubric, rubric_text: Option<&str>, out: &Pat
         .map_err(|error| broken(format!("cannot test whether runs can have their own network: {error}")))?;
     // Builds are isolated accordingly. Each run tests this again.
     let isolation = sandbox::probe().map_err(broken)?;
-    if args.require_isolation && !isolation.is_full() {
-        // Each run gets its own network, so that of this process does not matter.
-        let missing: Vec<String> =
-            isolation.missing().into_iter().filter(|line| !line.starts_with("net ")).collect();
-        return Err(broken(format!(
-            "--require-isolation: nodes cannot be isolated from other files and processes: {}",
-            missing.join("; ")
-        )));
-    }
-    if args.require_isolation && !own_network {
-        return Err(broken(
-            "--require-isolation: runs cannot have their own network here (unshare of a user and a network namespace failed)",
-        ));
-    }
     if isolation.root {
         return Err(broken(format!(
             "nodes and builds would be root of this machine, and could read all of root's files: {}; grade as another user",
@@ -229,9 +226,14 @@ fn grade(args: &GradeArgs, rubric: &Rubric, rubric_text: Option<&str>, out: &Pat
              another user",
         ));
     }
+    if let Some(missing) = missing(&isolation, own_network) {
+        if args.isolation == "full" {
+            return Err(broken(format!("the sandbox is incomplete: {missing}; {ACCEPT}")));
+        }
+        eprintln!("warning: isolation is missing: {missing}");
+    }
     let jail = BuildIsolation { isolation: &isolation, hidden: &[], own_network };
     crate::grade::compose::check_machine(&rubric.submission, &jail).map_err(broken)?;
-    warn(&isolation, own_network);
     std::fs::create_dir_all(out).map_err(|error| broken(format!("{}: {error}", out.display())))?;
     let jobs = jobs(args, rubric, own_network);
     let interrupt = interrupt()?;
@@ -251,7 +253,7 @@ fn grade(args: &GradeArgs, rubric: &Rubric, rubric_text: Option<&str>, out: &Pat
         by_load: args.jobs.is_none(),
         own_network,
         build_isolation: BuildIsolation { isolation: &isolation, hidden: &hidden, own_network },
-        isolation: if args.require_isolation { "required" } else { "full" },
+        isolation: &args.isolation,
         harness: &harness,
         host: &host::HostWatch::start(&out),
         stop: &|| interrupt.asked() || args.time_limit.is_some_and(|limit| began.elapsed() > limit),
@@ -300,7 +302,7 @@ fn of_class(
         None => discover::discover(from, own),
     }
     .map_err(|error| match error {
-        DiscoverError::Listed { .. } if Roster::read(from).is_ok() => usage(format!(
+        DiscoverError::Listed { .. } if Roster::read(from, &rubric.name).is_ok() => usage(format!(
             "{} is a gradebook; expected the folder or download with the submissions, and this file after --roster", from.display()
         )),
         error => usage(error),
@@ -314,8 +316,8 @@ fn of_class(
     Ok((submissions, download))
 }
 
-/// Warns of missing isolation before any submission runs.
-fn warn(isolation: &Isolation, own_network: bool) {
+/// What the sandbox lacks, and what submissions can do for that.
+fn missing(isolation: &Isolation, own_network: bool) -> Option<String> {
     let mut missing = vec![isolation.missing_namespaces()];
     let is_hidden = isolation.parts.get("mount").is_some_and(|state| state == IN_FORCE);
     // Landlock does not restrict chmod.
@@ -333,9 +335,7 @@ fn warn(isolation: &Isolation, own_network: bool) {
         missing.push("runs and builds share the network of this machine".to_owned());
     }
     missing.retain(|what| !what.is_empty());
-    if !missing.is_empty() {
-        eprintln!("warning: isolation is missing: {}", missing.join("; "));
-    }
+    (!missing.is_empty()).then(|| missing.join("; "))
 }
 
 /// The maximum number of parallel runs. It is 1 if they need the same ports and cannot have their own networks.
@@ -364,10 +364,12 @@ fn merge(args: &GradeArgs, rubric: &Rubric, rubric_text: Option<&str>, out: &Pat
     let mut files = outputs::names::reserve(out, &names, rubric_text).map_err(not_written)?;
     rubric_text.map_or(Ok(()), |text| files.write(Path::new(RUBRIC), text)).map_err(not_written)?;
     for (part, name) in args.from.iter().flat_map(|part| names.iter().map(move |name| (part, name))) {
-        let [_, runs] = outputs::names::folders_of(name);
-        files.claim(&runs).map_err(not_written)?;
-        merge::copy_runs(&part.join(&runs), &out.join(&runs)).map_err(broken)?;
+        for runs in &outputs::names::folders_of(name)[1..] {
+            files.claim(runs).map_err(not_written)?;
+            merge::copy_runs(&part.join(runs), &out.join(runs)).map_err(broken)?;
+        }
     }
+    outputs::names::place_runs(&mut files, rubric, &names).map_err(not_written)?;
     Journal::begin(out, &known).map_err(broken)?;
     let class = outputs::write_all(rubric, &names, &known, &mut files).map_err(not_written)?;
     Ok(Some((class, known)))

@@ -45,7 +45,7 @@ pub struct Tester<'a> {
 impl<'a> Tester<'a> {
     /// Must be called before there is a second thread.
     pub fn new(program: &'a Program) -> Result<Self, Ending> {
-        let options = program.isolation.enter(!program.host_network, false).map_err(|(_, why)| {
+        let options = program.isolation.enter(!program.host_network).map_err(|(_, why)| {
             eprintln!("error: {why}");
             Ending::Crashed
         })?;

@@ -79,8 +79,7 @@ pub fn main(args: &RunArgs) -> Exit {
         let interrupt = interrupt()?;
         return Ok(side_by_side::run(args, files, if is_ordered { 1 } else { jobs }, &|| interrupt.asked()));
     };
-    let options =
-        args.isolation.enter(all().all(Workload::has_networks) && !args.time.simulate, args.quiet)?;
+    let options = args.isolation.enter(all().all(Workload::has_networks) && !args.time.simulate)?;
     let code = series::run(args, cells, &options, row);
     if args.part.is_some() {
         side_by_side::hand_over(row);

@@ -20,7 +20,7 @@ pub(in crate::cli) fn print(text: &str) {
 /// Prints `text`. The command goes on if that fails, and [`print_error`] tells of it in the end.
 pub(in crate::cli) fn print_exactly(text: &str) {
     let mut out = io::stdout().lock();
-    if let Err(error) = out.write_all(text.as_bytes()).and_then(|()| out.flush())
+    if let Err(error) = out.write_all(secrets::mask_known(text).as_bytes()).and_then(|()| out.flush())
         && disk::is_full(&error)
     {
         // The first error is enough. Others are none: the reader may have closed the pipe (`| head`) or the terminal.

@@ -23,13 +23,17 @@ pub fn render(rubric: &Rubric, class: &ClassScore) -> String {
 }
 
 pub fn line(cells: &[String]) -> String {
-    cells.iter().map(|text| cell(text)).collect::<Vec<_>>().join(",") + "\r\n"
+    cells.iter().map(|text| cell(text, ',')).collect::<Vec<_>>().join(",") + "\r\n"
 }
 
-fn cell(text: &str) -> String {
+pub fn cell(text: &str, separator: char) -> String {
     // Prevents spreadsheets from interpreting the text as a formula.
     let formula =
         text.starts_with(['=', '+', '-', '@', '\t', '\r']) && text != "-" && text.parse::<f64>().is_err();
     let text = if formula { format!("'{text}") } else { text.to_owned() };
-    if text.contains([',', '"', '\n', '\r']) { format!("\"{}\"", text.replace('"', "\"\"")) } else { text }
+    if text.contains([separator, '"', '\n', '\r']) {
+        format!("\"{}\"", text.replace('"', "\"\""))
+    } else {
+        text
+    }
 }

@@ -14,15 +14,22 @@ use reports::problems::without_numbers;
 pub(super) const UNSCORED: &str = "found a violation, which costs no points";
 
 pub fn render(rubric: &Rubric, scored: &SubmissionScore, known: &KnownResults) -> String {
-    let visible = |item: &&ItemScore| item.visible;
-    let shown: Vec<&ItemScore> = scored.items.iter().filter(visible).collect();
-    let (points, of) =
-        shown.iter().map(|item| item.points()).fold((0.0, 0.0), |sum, item| (sum.0 + item.0, sum.1 + item.1));
+    let [visible, hidden] = scored.by_visibility();
+    let (shown, (points, of)) = (Vec::from_iter(&visible.items), visible.points());
     let mut out = format!("# {}: {}\n\n", plain(&rubric.name), plain(&scored.name));
     let open = shown.iter().flat_map(|item| &item.checks).filter(|check| check.points.is_none());
     let open: f64 = open.map(|check| check.of).sum();
     let open = if open > 0.0 { format!(" Not decided yet: {} more.", show(open)) } else { String::new() };
-    let _ = writeln!(out, "**{} of {} points.**{open}\n", show(points), show(of));
+    let _ = match hidden.points().1 {
+        0.0 => writeln!(out, "**{} of {} points.**{open}\n", show(points), show(of)),
+        more => writeln!(
+            out,
+            "**{} of {} points in the visible tests.**{open} {}.\n",
+            show(points),
+            show(of),
+            of_hidden(more)
+        ),
+    };
     let assumed = known.prepared.get(&scored.name).map_or(&[][..], |prepared| &prepared.assumed);
     if !assumed.is_empty() {
         let lines: Vec<String> = assumed.iter().map(|what| format!("- {}", plain(what))).collect();
@@ -66,6 +73,11 @@ pub fn render(rubric: &Rubric, scored: &SubmissionScore, known: &KnownResults) -
         counted.extend(&section.losses);
     }
     out + &unscored(rubric, &scored.name, known, &sections)
+}
+
+/// All that students learn of hidden items.
+pub(super) fn of_hidden(points: f64) -> String {
+    format!("Hidden tests are worth {} more", show(points))
 }
 
 /// The sections for violations that cost no points, unless they are among those `told`.

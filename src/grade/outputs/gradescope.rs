@@ -10,7 +10,7 @@ use serde_json::{Value as Json, json};
 use super::feedback::{self, describe_result};
 use crate::grade::journal::KnownResults;
 use crate::grade::rubric::Rubric;
-use crate::grade::score::{CheckScore, SubmissionScore};
+use crate::grade::score::{CheckScore, SubmissionScore, show};
 use reports::results::json_text;
 use reports::style::clean;
 
@@ -33,6 +33,13 @@ pub fn render(rubric: &Rubric, scored: &SubmissionScore, known: &KnownResults) -
                 "extra_data": extra(check),
             }));
         }
+    }
+    if let [_, hidden] = scored.by_visibility()
+        && !hidden.items.is_empty()
+    {
+        // Gradescope withholds the total only while a test is still to be shown.
+        let output = format!("{} of {} points", show(hidden.points().0), show(hidden.points().1));
+        tests.push(json!({"name": "Hidden tests", "output": output, "visibility": "after_published"}));
     }
     let whole = json!({
         "score": scored.points().0,

@@ -21,7 +21,7 @@ mod table;
 use std::io;
 use std::path::Path;
 
-pub(super) use csv::line as csv_line;
+pub(super) use csv::cell as csv_cell;
 pub use csv::render as csv;
 pub use gradescope::render as gradescope;
 pub use json::render as json;
@@ -53,6 +53,9 @@ pub fn write_all(
         machine::render(known),
         page::render(rubric, &class, known),
     ];
+    if std::fs::read(out.root().join(names::OF_CLASS[0])).is_ok_and(|old| old != texts[0].as_bytes()) {
+        names::set_gradebook_aside(out)?;
+    }
     names::OF_CLASS.iter().zip(texts).try_for_each(|(name, text)| out.write(Path::new(name), &text))?;
     Ok(class)
 }
@@ -67,7 +70,7 @@ pub fn write_one(
     let texts = [
         feedback::render(rubric, scored, known),
         gradescope(rubric, scored, known),
-        classroom::render(rubric, scored),
+        classroom::render(scored),
     ];
     names::files_of(&scored.name).iter().zip(texts).try_for_each(|(name, text)| out.write(name, &text))
 }

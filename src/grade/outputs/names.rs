@@ -1,10 +1,13 @@
 //! The names in the output folder, and whether they are the grading's to write.
 
+use std::fs;
 use std::io;
 use std::path::{Path, PathBuf};
 
 use crate::grade::journal::{self, JOURNAL, KnownResults};
+use crate::grade::rubric::Rubric;
 use crate::output::OwnFiles;
+use workload::title;
 
 /// The name of the rubric's copy.
 pub const RUBRIC: &str = "rubric.toml";
@@ -17,6 +20,9 @@ pub const OF_CLASS: [&str; 5] = ["grades.csv", GRADES, "junit.xml", "machine.csv
 /// The folder that has one for each submission.
 pub const SUBMISSIONS: &str = "submissions";
 
+/// What follows the name of a run's folder, with a number, for an earlier attempt.
+pub const EARLIER: &str = ".earlier-";
+
 /// The folder with a submission's own files, in the output folder.
 pub fn folder_of(out: &Path, submission: &str) -> PathBuf {
     out.join(SUBMISSIONS).join(submission)
@@ -28,9 +34,45 @@ pub fn files_of(submission: &str) -> [PathBuf; 3] {
     [folder_of(Path::new(""), submission).join("feedback.md"), json("gradescope"), json("classroom")]
 }
 
-/// The folders in which a submission is built and run.
-pub fn folders_of(submission: &str) -> [PathBuf; 2] {
-    ["work", "runs"].map(|name| folder_of(Path::new(""), submission).join(name))
+/// The folder that has the folder `runs` with a submission's runs of an item. Students may be given their own, so it has no hidden ones.
+pub fn above_runs(submission: &str, is_visible: bool) -> PathBuf {
+    Path::new(if is_visible { SUBMISSIONS } else { "hidden" }).join(submission)
+}
+
+/// The folders in which a submission is built, and in which visible and hidden items run.
+pub fn folders_of(submission: &str) -> [PathBuf; 3] {
+    [(true, "work"), (true, "runs"), (false, "runs")]
+        .map(|(is_visible, name)| above_runs(submission, is_visible).join(name))
+}
+
+/// Moves the runs of each item to where they belong, as `visible` may have changed since they ran.
+pub fn place_runs(files: &mut OwnFiles, rubric: &Rubric, submissions: &[String]) -> io::Result<()> {
+    for (name, item) in submissions.iter().flat_map(|name| rubric.items.iter().map(move |item| (name, item)))
+    {
+        let [from, to] =
+            [!item.visible, item.visible].map(|is_visible| above_runs(name, is_visible).join("runs"));
+        let stem = title::file_name(&item.name);
+        for entry in fs::read_dir(files.root().join(&from)).into_iter().flatten() {
+            let run = entry?.file_name().to_string_lossy().into_owned();
+            let unit = run.split_once(EARLIER).map_or(&*run, |(unit, _)| unit);
+            if unit.rsplit_once('-').is_some_and(|(item, _)| item == stem) {
+                files.claim(&to)?;
+                fs::create_dir_all(files.root().join(&to))?;
+                fs::rename(files.root().join(&from).join(&run), files.root().join(&to).join(&run))?;
+            }
+        }
+    }
+    Ok(())
+}
+
+/// Moves a gradebook whose points no longer count to the folder `superseded`.
+pub(super) fn set_gradebook_aside(files: &OwnFiles) -> io::Result<()> {
+    let (out, name) = (files.root(), Path::new(GRADEBOOK));
+    if !files.knows(name) || !out.join(name).exists() {
+        return Ok(());
+    }
+    fs::create_dir_all(out.join("superseded"))?;
+    fs::rename(out.join(name), out.join(files.unused(&Path::new("superseded").join(name))))
 }
 
 /// Its files and folders.

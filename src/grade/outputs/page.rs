@@ -143,8 +143,9 @@ fn row(rubric: &Rubric, scored: &SubmissionScore, known: &KnownResults) -> Strin
             let _ = write!(cell, "<br><span class=\"faint\">{}: {UNSCORED}</span>", shown(check));
         }
         let unit = |repeat| UnitId { submission: scored.name.clone(), item: item.name.clone(), repeat };
-        let links: Vec<String> =
-            (1..=asked.repeats).filter_map(|repeat| link(known.units.get(&unit(repeat))?)).collect();
+        let links: Vec<String> = (1..=asked.repeats)
+            .filter_map(|repeat| link(known.units.get(&unit(repeat))?, item.visible))
+            .collect();
         if !links.is_empty() {
             let _ = write!(cell, "<span class=\"faint runs\">{}</span>", links.join(" "));
         }
@@ -162,10 +163,13 @@ fn row(rubric: &Rubric, scored: &SubmissionScore, known: &KnownResults) -> Strin
 
 /// A link to the page of a unit's run; `None`: the run did not begin. It leads through `latest`, as the name of the run's
 /// folder has a date, and this page must be the same for the same marks.
-fn link(record: &UnitRecord) -> Option<String> {
+fn link(record: &UnitRecord, is_visible: bool) -> Option<String> {
     // runs/ITEM-REPEAT/results/WORKLOAD
     let runs = Path::new(&record.folder).parent().filter(|runs| runs.iter().count() == 4)?;
-    let page = format!("submissions/{}/{}/latest/report.html", record.unit.submission, runs.display());
+    let page = format!(
+        "{}/latest/report.html",
+        super::names::above_runs(&record.unit.submission, is_visible).join(runs).display()
+    );
     let has = |mark: Mark| record.checks.iter().any(|check| check.mark == mark);
     let (word, sign) = match () {
         () if has(Mark::Failed) => ("failed", '✗'),

@@ -263,8 +263,9 @@ fn gradescope_takes_it() {
         let result: serde_json::Value = serde_json::from_str(&text).unwrap();
         follows_gradescope(&result);
         assert_eq!(result["tests"][2]["visibility"], "hidden");
+        assert_eq!(result["tests"][3]["visibility"], "after_published");
         let sum: f64 =
-            result["tests"].as_array().unwrap().iter().map(|test| test["score"].as_f64().unwrap()).sum();
+            result["tests"].as_array().unwrap().iter().filter_map(|test| test["score"].as_f64()).sum();
         assert!((sum - result["score"].as_f64().unwrap()).abs() < 1e-9);
     }
     insta::assert_snapshot!(gradescope(&rubric, &class.submissions[3], &known));
@@ -320,7 +321,11 @@ fn follows_gradescope(result: &serde_json::Value) {
         one_of(test, "name_format", &formats);
         one_of(test, "visibility", &visibilities);
         one_of(test, "status", &["passed", "failed"]);
-        assert!(test["score"].is_number() && test["max_score"].is_number() && test["name"].is_string());
+        assert!(test["name"].is_string());
+        if test["visibility"] == "after_published" {
+            continue;
+        }
+        assert!(test["score"].is_number() && test["max_score"].is_number());
         assert!(
             test["number"].is_string()
                 && test["tags"].as_array().unwrap().iter().all(serde_json::Value::is_string)
@@ -336,11 +341,10 @@ fn classroom_results_have_the_expected_format() {
         .submissions
         .iter()
         .map(|scored| {
-            let result: serde_json::Value =
-                serde_json::from_str(&classroom::render(&rubric, scored)).unwrap();
+            let result: serde_json::Value = serde_json::from_str(&classroom::render(scored)).unwrap();
             assert_eq!(
                 (&result["version"], &result["max_score"]),
-                (&serde_json::json!(1), &serde_json::json!(17.5))
+                (&serde_json::json!(1), &serde_json::json!(12.5))
             );
             for test in result["tests"].as_array().unwrap() {
                 assert!(["pass", "fail", "error"].contains(&test["status"].as_str().unwrap()));

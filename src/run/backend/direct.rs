@@ -75,6 +75,7 @@ impl Commands for DirectCommands {
 
 impl Started {
     fn last_lines(&self) -> io::Result<Vec<String>> {
+        secrets::mask_file(&File::open(&self.log)?, &self.log)?;
         let (mut log, mut tail) = (File::open(&self.log)?, Vec::new());
         log.seek(SeekFrom::Start(self.offset.max(log.metadata()?.len().saturating_sub(TAIL_BYTES))))?;
         log.take(TAIL_BYTES).read_to_end(&mut tail)?;

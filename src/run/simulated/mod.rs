@@ -66,10 +66,6 @@ pub(super) fn perform(
     let (began, mut outcome): (u64, Outcome) =
         serde_json::from_str(&text.replace(&inside[1..inside.len() - 1], &outside[1..outside.len() - 1]))?;
     fs::remove_file(handover).and_then(|()| fs::remove_file(output))?;
-    if outcome.load.is_none() {
-        let what = "simulated programs inherit only a few variables, such as PATH and HOME; `env` in [cluster] sets others";
-        outcome.notes.push(what.to_owned());
-    }
     if workload.layout().of_nodes().any(|spec| spec.limits.memory.is_some()) {
         let what = "computation takes no simulated time, so the limit on memory does not see what is freed before a node next waits";
         outcome.notes.push(what.to_owned());

@@ -17,7 +17,12 @@ use workload::Workload;
 
 pub const FILE_NAME: &str = "simulation.json";
 
-/// The variables that programs inherit. Others differ from shell to shell, or may be secrets, which must not be stored.
+/// The variable that says when a simulation begins, in the place of now.
+const DATE: &str = "HARNESS_DATE";
+/// When those began whose records do not say so, s.
+const OLDER_EPOCH_S: u64 = 1_800_000_000;
+
+/// The variables that are stored whatever their values look like.
 #[rustfmt::skip]
 const VARIABLES: [&str; 20] = [
     "PATH", "HOME", "USER", "LANG", "LC_ALL", "TZ", "LD_LIBRARY_PATH", "PYTHONPATH", "PYTHONHOME", "PYENV_ROOT", "PYENV_VERSION",
@@ -30,7 +35,13 @@ const COVERED: [&str; 6] = ["/srv", "/mnt", "/media", "/var/empty", "/var/local"
 #[derive(Default, Serialize, Deserialize)]
 pub struct Record {
     argv: Vec<String>,
+    /// The variables that are settings.
     env: BTreeMap<String, String>,
+    /// The others, which may be secrets: the length of each, and so little of its checksum that it gives nothing away.
+    #[serde(default)]
+    named: BTreeMap<String, (usize, u8)>,
+    /// When the simulated wall clock began, s.
+    epoch_s: Option<u64>,
     cwd: PathBuf,
     place: PathBuf,
     seed: u64,
@@ -56,14 +67,22 @@ impl Record {
         let argv = [&std::env::current_exe()?, Path::new("simulated"), Path::new("--"), &place, file];
         let outside = workload.cluster.dir.iter().chain(&workload.cluster.shared);
         let outside = outside.filter_map(|folder| std::path::absolute(folder).ok());
+        let is_setting = |(name, value): &(String, String)| {
+            let is_harmless =
+                !name.starts_with(secrets::VARIABLE) && secrets::mask_value(name, value) == *value;
+            is_harmless && (VARIABLES.contains(&&**name) || secrets::is_setting(value))
+        };
+        let (env, named): (Vec<_>, Vec<_>) = environment().into_iter().partition(is_setting);
+        let date = std::env::var(DATE).map_or(Ok(SystemTime::now()), |date| {
+            humantime::parse_rfc3339(&date).map_err(|_| {
+                io::Error::other(format!("{DATE} is {date:?}; expected a time such as 2027-01-15T08:00:00Z"))
+            })
+        })?;
         Ok(Self {
             argv: argv.map(|word| word.display().to_string()).into(),
-            env: VARIABLES
-                .iter()
-                .filter_map(|name| Some(((*name).to_owned(), std::env::var(name).ok()?)))
-                // Whether Python writes its caches depends on what ran before.
-                .chain([("PYTHONDONTWRITEBYTECODE".to_owned(), "1".to_owned())])
-                .collect(),
+            env: env.into_iter().collect(),
+            named: named.into_iter().map(|(name, value)| (name, outline(&value))).collect(),
+            epoch_s: Some(date.duration_since(SystemTime::UNIX_EPOCH).unwrap_or_default().as_secs()),
             cwd: std::env::current_dir()?,
             // Programs that read JSON as floating-point numbers would change a longer one.
             seed: Rng::new(workload.seed, &format!("order/{order}")).below(1 << 53),
@@ -78,10 +97,31 @@ impl Record {
         })
     }
 
+    /// The variables that are not what they were. Most are of the shell, and no program reads them.
+    pub fn other_variables(&self) -> Vec<&str> {
+        let now = environment();
+        self.named.keys().filter(|name| self.value_of(name, &now).is_none()).map(|name| &**name).collect()
+    }
+
+    fn value_of(&self, name: &str, now: &BTreeMap<String, String>) -> Option<String> {
+        let names = [name, name.trim_start_matches(secrets::VARIABLE)];
+        names
+            .into_iter()
+            .filter_map(|own| now.get(own))
+            .find(|value| self.named.get(name) == Some(&outline(value)))
+            .cloned()
+    }
+
     pub fn job(&self, folder: &Path) -> Job {
+        let now = environment();
+        // The length of a variable decides addresses, also in a program that never reads it.
+        let value = |(name, (length, _)): (&String, &(usize, u8))| {
+            (name.clone(), self.value_of(name, &now).unwrap_or_else(|| "x".repeat(*length)))
+        };
         Job {
             argv: self.argv.clone(),
-            env: self.env.clone(),
+            env: self.env.clone().into_iter().chain(self.named.iter().map(value)).collect(),
+            epoch: self.epoch_s.unwrap_or(OLDER_EPOCH_S) * 1_000_000_000,
             cwd: self.cwd.clone(),
             umask: self.umask,
             seed: self.seed,
@@ -100,13 +140,16 @@ impl Record {
         self.workload = fingerprint(&folder.workload());
         let as_read = |path: &Path| {
             let (now, written) = (fingerprint(path)?, fs::metadata(path).ok()?.modified().ok()?);
-            // Which version the run has read is not known then. What it has written itself has a simulated time.
-            let is_edited = (started..SystemTime::now()).contains(&written);
+            // Which version the run has read is not known then.
+            let is_edited =
+                (started..SystemTime::now()).contains(&written) && !report.written.contains(path.to_str()?);
             Some(if is_edited { "changed during the run".to_owned() } else { now })
         };
         // The system's settings change often and rarely matter. If they do, the replay diverges.
         let is_input = |path: &Path| {
-            !path.starts_with("/etc") && self.folders.keys().all(|folder| !path.starts_with(folder))
+            !path.starts_with("/etc")
+                && !secrets::are_in(path)
+                && self.folders.keys().all(|folder| !path.starts_with(folder))
         };
         let inputs = report.inputs.iter().filter(|path| is_input(Path::new(path)));
         self.inputs = inputs.filter_map(|path| Some((path.clone(), as_read(Path::new(path))?))).collect();
@@ -140,6 +183,18 @@ impl Record {
         );
         all
     }
+}
+
+/// The variables that simulated programs get.
+fn environment() -> BTreeMap<String, String> {
+    let own =
+        std::env::vars_os().filter_map(|(name, value)| name.into_string().ok().zip(value.into_string().ok()));
+    // Whether Python writes its caches depends on what ran before.
+    own.chain(secrets::for_child()).chain([("PYTHONDONTWRITEBYTECODE".to_owned(), "1".to_owned())]).collect()
+}
+
+fn outline(value: &str) -> (usize, u8) {
+    (value.len(), crc32fast::hash(value.as_bytes()) as u8)
 }
 
 pub fn hash(report: &Report) -> String {

@@ -64,6 +64,18 @@ impl Original {
     /// # Errors
     /// What has changed, or where it diverged.
     pub fn replay(&self, stop_at: Option<u64>, options: &Options) -> Result<Option<Replay>, String> {
+        self.repeat(stop_at, options).map_err(|why| match &self.record.other_variables()[..] {
+            names @ [_, ..] if why.starts_with("the replay diverged") => {
+                format!(
+                    "{why}\nThese variables are not stored, and differ from those of the run: {}",
+                    names.join(", ")
+                )
+            }
+            _ => why,
+        })
+    }
+
+    fn repeat(&self, stop_at: Option<u64>, options: &Options) -> Result<Option<Replay>, String> {
         let Self { folder, record } = self;
         let changes = record.changes(folder);
         if !changes.is_empty() {

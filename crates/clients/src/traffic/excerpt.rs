@@ -31,7 +31,7 @@ pub(super) fn begins_request(bytes: &[u8]) -> bool {
 /// The first HTTP message, shortened: `400 {"error":"too old"}`.
 pub(super) fn whole(bytes: &[u8]) -> String {
     let first = first_line(bytes);
-    let Some(body) = body(bytes) else { return first.trim_end().to_owned() };
+    let Some(body) = body(bytes) else { return masked(first.trim_end().to_owned()) };
     let mut text = shorten([&first, " "], bytes, body.clone(), body.start);
     text.truncate(text.trim_end().len());
     text
@@ -94,7 +94,7 @@ impl<'b> Messages<'b> {
         };
         match body.as_ref().filter(|body| body.contains(&at)) {
             Some(body) => shorten([first, " "], self.bytes, body.clone(), at),
-            None => first.to_string(),
+            None => masked(first.to_string()),
         }
     }
 }
@@ -181,7 +181,14 @@ fn shorten(head: [&str; 2], bytes: &[u8], part: Range<usize>, at: usize) -> Stri
     };
     let before = if shown.start > part.start { "…" } else { "" };
     let after = if shown.end < part.end { "…" } else { "" };
-    [head[0], head[1], before, &printable(&bytes[shown]), after].concat()
+    masked([head[0], head[1], before, &printable(&bytes[shown]), after].concat())
+}
+
+fn masked(text: String) -> String {
+    match secrets::mask(&text) {
+        Cow::Owned(masked) => masked,
+        Cow::Borrowed(_) => text,
+    }
 }
 
 /// The text without control characters, with single spaces between its words.

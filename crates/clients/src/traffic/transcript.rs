@@ -1,8 +1,6 @@
 //! Records the beginning of each message of text, whether it has a written value or not: `excerpts.jsonl`.
 
-use std::sync::{Arc, LazyLock};
-
-use regex::Regex;
+use std::sync::Arc;
 
 use super::excerpt;
 use super::framing::Framing;
@@ -17,13 +15,6 @@ const MAX_PIECES: usize = 16;
 const MAX_KEPT: usize = 8 << 10;
 /// The most characters of a text. A path can be of any length.
 const MAX_TEXT: usize = 200;
-
-/// Words that a secret may follow in a query, a body, or another protocol's login.
-static SECRET: LazyLock<Regex> = LazyLock::new(|| {
-    let words = r"authorization|cookie|secret|pass(word|wd|code)|(api|access|auth)[-_]?(key|token)|[?&]token|\b(auth|bearer)\b|\bpass(\x22:|=| )";
-    // The pattern is fixed.
-    Regex::new(&format!("(?i-u){words}")).unwrap()
-});
 
 #[derive(Default)]
 pub(super) struct Transcript {
@@ -93,16 +84,15 @@ impl Stream {
         let Open { excerpt, bytes, before, is_start, is_body } = self.open.take()?;
         let begun = self.framing.count.saturating_sub(before);
         self.framing.forget_message();
-        let mut text = match self.framing.is_http {
+        let text = match self.framing.is_http {
             true if is_start && excerpt::has_start_line(&bytes) => excerpt::of_http(&bytes),
             true if !is_body || begun > 0 => return None,
             // The copies of a connection may begin in the middle of a head.
             _ if excerpt::has_header(&bytes) => return None,
             _ => excerpt::of_text(&bytes)?,
         };
-        let ends =
-            [SECRET.find(&text).map(|word| word.end()), text.char_indices().nth(MAX_TEXT).map(|it| it.0)];
-        if let Some(end) = ends.into_iter().flatten().min().filter(|end| *end < text.len()) {
+        let mut text = secrets::mask(&text).into_owned();
+        if let Some((end, _)) = text.char_indices().nth(MAX_TEXT) {
             text.replace_range(end.., "…");
         }
         if self.framing.is_http && begun > 1 {
@@ -162,8 +152,8 @@ mod tests {
     }
 
     #[test]
-    fn a_text_ends_before_a_password() {
-        assert_eq!(texts(&[b"*2\r\n$4\r\nAUTH\r\n$7\r\nhunter2\r\n"], 1), ["1: *2 $4 AUTH…"]);
-        assert_eq!(texts(&[b"GET /k?api_key=hunter2 HTTP/1.1\r\n\r\n"], 1), ["1: GET /k?api_key…"]);
+    fn a_password_is_masked() {
+        assert_eq!(texts(&[b"*2\r\n$4\r\nAUTH\r\n$7\r\nhunter2\r\n"], 1), ["1: *2 $4 AUTH [secret]"]);
+        assert_eq!(texts(&[b"GET /k?api_key=hunter22 HTTP/1.1\r\n\r\n"], 1), ["1: GET /k?api_key=[secret]"]);
     }
 }

@@ -166,7 +166,7 @@ impl Log {
 
     /// Writes a remark of the harness. Remarks do not count towards the limit.
     pub fn remark(&self, text: &str) {
-        let mut inner = self.inner.lock();
+        let (mut inner, text) = (self.inner.lock(), &secrets::mask(text));
         let at = self.epoch.elapsed().as_secs_f64();
         inner.format(at, Mark::Harness, false, text);
         inner.keep(at, Mark::Harness, text);
@@ -225,7 +225,7 @@ impl LogState {
 
     fn take(&mut self, at_s: f64, mark: Mark, continued: bool, line: &[u8]) {
         let text = String::from_utf8_lossy(line.strip_suffix(b"\r").unwrap_or(line));
-        let cost = line.len() as u64 + 1;
+        let (text, cost) = (secrets::mask(&text), line.len() as u64 + 1);
         self.stats.lines += 1;
         self.stats.bytes += cost;
         if cost <= self.room_bytes {

@@ -268,7 +268,7 @@ impl Recorder {
     /// [`UnmatchedLine`](super::UnmatchedLine).
     pub fn unread(&self, node: &str, subscriber: Option<u64>, text: &str, message_at: Option<usize>) -> u64 {
         self.unasked(false, Deliverer { node, life: None, subscriber }, "unread", |line| {
-            member(line, "value", Some(text));
+            member(line, "value", Some(&secrets::mask(text)));
             number(line, "offset", message_at.map(|at| at as u64));
         })
     }
@@ -369,7 +369,9 @@ impl Recorder {
 
     fn of_harness(&self, node: Option<&str>, event: &impl serde::Serialize) -> u64 {
         // These are rare, so the library may format them, outside the lock.
-        let event = serde_json::to_string(event).unwrap_or_default();
+        let mut event = serde_json::to_value(event).unwrap_or_default();
+        secrets::mask_json(&mut event);
+        let event = event.to_string();
         self.event(true, |line| {
             line.extend_from_slice(b"\"process\":\"nemesis\",\"type\":\"info\",");
             // An event is an object, and becomes part of the line's.
@@ -418,7 +420,12 @@ impl Recorder {
         log.lines.extend_from_slice(b",\"time\":");
         integer(&mut log.lines, time_ns);
         log.lines.push(b',');
+        let begin = log.lines.len();
         body(&mut log.lines);
+        if secrets::has_known(&log.lines[begin..]) {
+            let event = log.lines.split_off(begin);
+            log.lines.extend_from_slice(secrets::mask_known(&String::from_utf8_lossy(&event)).as_bytes());
+        }
         log.lines.extend_from_slice(b"}\n");
         log.events += 1;
         if at_once || log.lines.len() >= MAX_DEFERRED_BYTES {
@@ -480,8 +487,8 @@ fn completion(line: &mut Vec<u8>, asked: &RecordedRequest<'_>, how: &Completion<
     if let Some(claim) = how.claim.filter(|claim| !claim.is_empty()) {
         claim_json(line, claim);
     }
-    member(line, "error", how.error);
-    member(line, "raw", how.raw);
+    member(line, "error", how.error.map(secrets::mask).as_deref());
+    member(line, "raw", how.raw.map(secrets::mask).as_deref());
 }
 
 fn process(line: &mut Vec<u8>, process: u64) {

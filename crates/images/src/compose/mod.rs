@@ -61,8 +61,10 @@ pub fn read(files: &[PathBuf]) -> Result<(Project, Vec<String>), Error> {
         && file.extension().is_some_and(|end| end == "json")
     {
         let text = read_text(file).map_err(|error| Error::new(format!("{}: {error}", file.display())))?;
+        secrets::learn_file(file, &text);
         return Ok((Project::parse(&text)?, Vec::new()));
     }
+    files.iter().for_each(|file| learn_secrets(file));
     let [json, said] = Tool(command(files)?).run::<&str>(&[], "Compose refuses the file")?;
     let mut warnings = unset_variables(&said);
     if let [file, left_out] =
@@ -76,6 +78,28 @@ pub fn read(files: &[PathBuf]) -> Result<(Project, Vec<String>), Error> {
         ));
     }
     Ok((Project::parse(&json)?, warnings))
+}
+
+/// Learns the credentials of a Compose file, and the values that it takes from files of variables and from the environment.
+fn learn_secrets(file: &Path) {
+    let text = read_text(file).unwrap_or_default();
+    let lists = text.split("env_file").skip(1).flat_map(|rest| {
+        let mut lines = rest.lines();
+        lines.next().into_iter().chain(lines.take_while(|line| line.trim_start().starts_with('-')))
+    });
+    let names = lists.flat_map(|line| line.split([' ', ':', ',', '[', ']', '"', '\''])).chain([".env"]);
+    for named in names.map(|name| file.with_file_name(name)).filter(|named| named.is_file()) {
+        secrets::learn_file(&named, &read_text(&named).unwrap_or_default());
+    }
+    secrets::learn_file(file, &text);
+    for name in text
+        .split(|letter: char| !letter.is_ascii_alphanumeric() && letter != '_')
+        .filter(|word| !word.is_empty())
+    {
+        let value =
+            std::env::var(name).ok().filter(|value| !secrets::is_setting(value) && !text.contains(value));
+        value.iter().for_each(|value| secrets::learn(name, value));
+    }
 }
 
 /// Compose's warnings of variables that it has replaced by nothing.

@@ -38,7 +38,7 @@ impl Journal {
     pub(super) fn add(&mut self, moment: Moment, line: &[u8]) {
         self.bytes += line.len();
         let at_s = self.epoch.elapsed().as_secs_f64();
-        let _ = write!(self.out, "{at_s:>10.3} {moment} ").and_then(|()| self.out.write_all(line));
+        let _ = write!(self.out, "{at_s:>10.3} {moment} {}", secrets::mask(&String::from_utf8_lossy(line)));
         if self.bytes >= MAX_BYTES {
             let _ = writeln!(self.out, "{at_s:>10.3} ---  the limit of {MAX_BYTES} bytes is reached");
         }

@@ -420,7 +420,7 @@ fn replicas_that_may_differ_are_explained() {
     results.checks[0].verdict = Verdict::Valid;
     assert_eq!(
         told(&results),
-        "The replicas still differ in 2 keys. The declared durability allows that: a killed node may forget to which nodes it had yet to send a write"
+        "The replicas still differ in 2 keys. `may-diverge` allows that: a killed node may forget to which nodes it had yet to send a write"
     );
     // How long it takes to read them is not their fault.
     results.settle.converged_ms = Some(45_300);

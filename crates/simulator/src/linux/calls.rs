@@ -7,7 +7,7 @@ use std::io;
 use libc::*;
 use tracer::ptrace::{Call, Filter, If, Tid};
 
-use super::clock::{self, EPOCH, MICRO, MILLI, NEVER, RETRY, SECOND};
+use super::clock::{self, MICRO, MILLI, NEVER, RETRY, SECOND};
 use super::files;
 use super::objects::Kind;
 use super::state::{Entry, Served, Simulation, Turn, Wait, Wakes, fail};
@@ -151,13 +151,18 @@ impl Simulation<'_> {
             SYS_sched_yield => Ok(Served::Return(0)),
             SYS_nanosleep => self.sleep(tid, after(a), b),
             SYS_clock_nanosleep if b as c_int & TIMER_ABSTIME == 0 => self.sleep(tid, after(c), d),
-            SYS_clock_nanosleep => self.sleep(tid, clock::read_deadline(tid, c, a as c_int), 0),
+            SYS_clock_nanosleep => {
+                self.sleep(tid, clock::read_deadline(tid, c, a as c_int, self.job.epoch), 0)
+            }
             SYS_clock_gettime => {
-                let time = clock::base(a as c_int).map_or(self.process(tid)?.cpu_time, |base| base + now);
+                let time = clock::base(a as c_int, self.job.epoch)
+                    .map_or(self.process(tid)?.cpu_time, |base| base + now);
                 store(b, &clock::parts(time, 1), 0)
             }
-            SYS_gettimeofday => store(b, &[0], 0).and(store(a, &clock::parts(EPOCH + now, MICRO), 0)),
-            SYS_time => store(a, &[(EPOCH + now) / SECOND], (EPOCH + now) / SECOND),
+            SYS_gettimeofday => {
+                store(b, &[0], 0).and(store(a, &clock::parts(self.job.epoch + now, MICRO), 0))
+            }
+            SYS_time => store(a, &[(self.job.epoch + now) / SECOND], (self.job.epoch + now) / SECOND),
             SYS_timerfd_settime | SYS_timerfd_gettime | SYS_timer_settime | SYS_timer_gettime
             | SYS_timer_delete | SYS_setitimer | SYS_getitimer | SYS_alarm => self.timer(call),
 

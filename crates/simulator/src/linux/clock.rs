@@ -19,8 +19,6 @@ pub const STEP: u64 = 2 * MICRO;
 /// How often a call is attempted whose wait the simulator cannot watch, as for a lock.
 pub const RETRY: u64 = 2 * MILLI;
 
-/// How far the wall clock is ahead of the monotonic one. Each simulation begins on 15 January 2027.
-pub const EPOCH: u64 = 1_800_000_000 * SECOND;
 /// The time of a reading, so that no two are equal.
 pub const READING: u64 = 100;
 /// After so many readings without a call, a thread lets others run: it may be waiting for the time to pass.
@@ -39,7 +37,7 @@ global_asm!(
     ".globl simulator_clock_stub",
     ".hidden simulator_clock_stub",
     "simulator_clock_stub:",
-    // clock_gettime(clock: edi, time: rsi). The page has the time, and the number of readings since that was set.
+    // clock_gettime(clock: edi, time: rsi). The page has the time, the number of readings since that was set, and the epoch in seconds.
     ".Lsimulated:",
     "    cmp edi, 31",
     "    ja 4f",
@@ -60,7 +58,7 @@ global_asm!(
     "    mov ecx, {wall}",
     "    bt ecx, edi",
     "    jnc 3f",
-    "    add rax, {epoch}",
+    "    add rax, [r8 + 16]",
     "3:  mov [rsi], rax",
     "    mov [rsi + 8], rdx",
     "    xor eax, eax",
@@ -121,7 +119,6 @@ global_asm!(
     readings = const READINGS,
     reading = const READING,
     second = const SECOND,
-    epoch = const EPOCH / SECOND,
     slot = const SLOT,
     sched_yield = const libc::SYS_sched_yield,
     clock_gettime = const libc::SYS_clock_gettime,
@@ -138,7 +135,8 @@ unsafe extern "C" {
 pub struct Page(*mut [u64; 2]);
 
 impl Page {
-    pub fn new(file: &File) -> Option<Self> {
+    pub fn new(file: &File, epoch: u64) -> Option<Self> {
+        file.write_all_at(&(epoch / SECOND).to_ne_bytes(), 16).ok()?;
         file.write_all_at(&CODE, PAGE).ok()?;
         let rights = libc::PROT_READ | libc::PROT_WRITE;
         // SAFETY: the kernel chooses an unused address.
@@ -184,9 +182,9 @@ pub fn is_from_stub(call: &Call) -> bool {
 }
 
 /// How far a clock is ahead of the monotonic one. `None`: it measures CPU time.
-pub fn base(clock: c_int) -> Option<u64> {
+pub fn base(clock: c_int, epoch: u64) -> Option<u64> {
     let bit = 1_u32.checked_shl(clock as u32)?;
-    (bit & WALL_CLOCKS != 0).then_some(EPOCH).or((bit & MONOTONIC_CLOCKS != 0).then_some(0))
+    (bit & WALL_CLOCKS != 0).then_some(epoch).or((bit & MONOTONIC_CLOCKS != 0).then_some(0))
 }
 
 /// Seconds, and the rest in this unit.
@@ -204,7 +202,7 @@ pub fn read_time(tid: Tid, address: u64, unit: u64) -> u64 {
 }
 
 /// A time of `clock` in a thread's memory, as one of the monotonic clock.
-pub fn read_deadline(tid: Tid, address: u64, clock: c_int) -> u64 {
+pub fn read_deadline(tid: Tid, address: u64, clock: c_int, epoch: u64) -> u64 {
     let time = read_time(tid, address, 1);
-    base(clock).filter(|_| time < NEVER).map_or(NEVER, |base| time.saturating_sub(base))
+    base(clock, epoch).filter(|_| time < NEVER).map_or(NEVER, |base| time.saturating_sub(base))
 }

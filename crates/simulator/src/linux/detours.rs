@@ -27,7 +27,7 @@ impl Simulation<'_> {
         }
         let registers = tid.registers().ok_or(Halt::Gone)?;
         let fd = self.inject(tid, at, libc::SYS_memfd_create, [at + 2, 0, 0, 0, 0])?;
-        let page = self.borrow(tid, fd).as_ref().and_then(Page::new);
+        let page = self.borrow(tid, fd).as_ref().and_then(|file| Page::new(file, self.job.epoch));
         let (rights, flags) =
             (libc::PROT_READ | libc::PROT_WRITE | libc::PROT_EXEC, libc::MAP_SHARED | libc::MAP_FIXED);
         if page.is_none()

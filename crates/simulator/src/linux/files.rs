@@ -11,7 +11,7 @@ use histories::seed::Rng;
 use libc::c_int;
 use tracer::ptrace::{Call, Tid};
 
-use super::clock::{self, EPOCH, SECOND};
+use super::clock::{self, SECOND};
 use super::objects::Kind;
 use super::state::{Served, Simulation, Turn, fail};
 
@@ -65,9 +65,10 @@ impl Simulation<'_> {
     }
 
     /// Programs compare the times of files with their clock, as for a lease.
-    fn stamp(&self, file: &File) {
+    fn stamp(&mut self, file: &File) {
+        self.stamps.insert(clock::parts(self.job.epoch + self.now, 1));
         // Only the owner may do that.
-        let _ = file.set_modified(SystemTime::UNIX_EPOCH + Duration::from_nanos(EPOCH + self.now));
+        let _ = file.set_modified(SystemTime::UNIX_EPOCH + Duration::from_nanos(self.job.epoch + self.now));
     }
 
     /// Hides the real times of a file that has changed in the simulation. A change that was not [stamped](Self::stamp) gets the time at
@@ -83,9 +84,9 @@ impl Simulation<'_> {
         };
         let [mut written, changed, ..] = times.map(|at| [words[at], words[at + 1]]);
         if changed >= self.real_start {
-            if (self.real_start..=changed).contains(&written) {
+            if (self.real_start..=changed).contains(&written) && !self.stamps.contains(&written) {
                 written = clock::parts(
-                    EPOCH + *self.first_seen.entry((words[inode], written)).or_insert(self.now),
+                    self.job.epoch + *self.first_seen.entry((words[inode], written)).or_insert(self.now),
                     1,
                 );
             }
@@ -102,8 +103,9 @@ impl Simulation<'_> {
         for time in
             times.as_chunks_mut().0.iter_mut().filter(|[_, fraction]| *fraction == libc::UTIME_NOW as u64)
         {
-            *time = clock::parts(EPOCH + self.now, 1);
+            *time = clock::parts(self.job.epoch + self.now, 1);
         }
+        self.stamps.extend(times.as_chunks::<2>().0);
         let Some(copy) = call.scratch(&times) else { return Ok(Served::Run) };
         Ok(self.attempt(call, &[(2, copy)])?.map_or(Served::Run, |_| Served::Done))
     }
@@ -122,7 +124,7 @@ impl Simulation<'_> {
             ["proc", "stat"] => Some(format!(
                 "cpu  {0}\ncpu0 {0}\nctxt 0\nbtime {1}\nprocesses 0\n",
                 ["0"; 10].join(" "),
-                EPOCH / SECOND
+                self.job.epoch / SECOND
             )),
             ["proc", "loadavg"] => Some("0.00 0.00 0.00 1/1 1\n".to_owned()),
             ["proc", "uptime"] => Some(format!("{uptime}.00 0.00\n")),

@@ -31,7 +31,7 @@ impl Simulation<'_> {
             if has(libc::FUTEX_CLOCK_REALTIME) { libc::CLOCK_REALTIME } else { libc::CLOCK_MONOTONIC };
         match command {
             libc::FUTEX_WAIT => self.wait_for(entry, own, entry.began.saturating_add(clock::read_time(tid, time, 1))),
-            libc::FUTEX_WAIT_BITSET => self.wait_for(entry, own, clock::read_deadline(tid, time, clock)),
+            libc::FUTEX_WAIT_BITSET => self.wait_for(entry, own, clock::read_deadline(tid, time, clock, self.job.epoch)),
             libc::FUTEX_WAKE | libc::FUTEX_WAKE_BITSET => Ok(self.wake_at(&own, value as u32)),
             libc::FUTEX_REQUEUE | libc::FUTEX_CMP_REQUEUE => Ok(self.wake_at(&own, u32::MAX)),
             libc::FUTEX_UNLOCK_PI | libc::FUTEX_TRYLOCK_PI => Ok(Served::Run),

@@ -84,7 +84,12 @@ fn simulate(job: &Job) -> io::Result<Report> {
     stops::start_watchdog()?;
     let ending = simulation.run(first);
     let (steps, hash) = simulation.schedule.finish()?;
-    Ok(Report { ending, now: simulation.now, steps, hash, inputs: simulation.inputs })
+    let is_stamped = |path: &&String| {
+        nix::sys::stat::stat(path.as_str())
+            .is_ok_and(|it| simulation.stamps.contains(&[it.st_mtime as u64, it.st_mtime_nsec as u64]))
+    };
+    let written = simulation.inputs.iter().filter(is_stamped).cloned().collect();
+    Ok(Report { ending, now: simulation.now, steps, hash, inputs: simulation.inputs, written })
 }
 
 fn mount_all(job: &Job) -> io::Result<()> {

@@ -41,6 +41,8 @@ pub struct Simulation<'a> {
     pub real_start: [u64; 2],
     /// When a program first saw that an inode has this real time.
     pub first_seen: BTreeMap<(u64, [u64; 2]), u64>,
+    /// The simulated times that files were given. They are close to real ones, so only this tells them apart.
+    pub stamps: BTreeSet<[u64; 2]>,
     /// The number of timerfds that have been set.
     pub timerfds: u64,
     pub detours: Vec<(u64, u64)>,
@@ -152,6 +154,7 @@ impl<'a> Simulation<'a> {
             job,
             real_start: [real.tv_sec() as u64, real.tv_nsec() as u64],
             first_seen: BTreeMap::new(),
+            stamps: BTreeSet::new(),
             timerfds: 0,
             now: BOOTED_FOR,
             rng: Rng::new(job.seed, "threads"),

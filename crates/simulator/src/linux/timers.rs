@@ -93,7 +93,11 @@ impl Simulation<'_> {
                 [new, new.wrapping_add(16)].map(|address| clock::read_time(tid, address, unit));
             let due =
                 |base| if is_absolute { time.saturating_sub(base) } else { self.now.saturating_add(time) };
-            self.set(process, name, (time > 0).then(|| (clock::base(clock).map_or(NEVER, due), interval, a)));
+            self.set(
+                process,
+                name,
+                (time > 0).then(|| (clock::base(clock, self.job.epoch).map_or(NEVER, due), interval, a)),
+            );
         }
         if old != 0 {
             tid.write_words(old, &[clock::parts(interval, unit), clock::parts(left, unit)].concat());

@@ -11,13 +11,13 @@ use std::path::Path;
 use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
 use std::time::{Duration, Instant};
 
-use harness::check::Verdict;
-use harness::check::generate::{GeneratorConfig, generate};
-use harness::check::linearizability::{Judgement, Options, judge};
-use harness::check::models::{Initial, Model};
-use harness::history::calls::{Call, Calls};
-use harness::history::import;
-use harness::seed::Rng;
+use checks::Verdict;
+use checks::generate::{GeneratorConfig, generate};
+use checks::linearizability::{Judgement, Options, judge};
+use checks::models::{Initial, Model};
+use histories::history::calls::{Call, Calls};
+use histories::history::import;
+use histories::seed::Rng;
 
 struct Counting;
 

@@ -8,7 +8,7 @@ mod json_lines;
 use std::process::{Command, Stdio};
 use std::time::Instant;
 
-use harness::check::generate::{GeneratorConfig, generate};
+use checks::generate::{GeneratorConfig, generate};
 
 const OPERATIONS: usize = 1_000_000;
 const ROUNDS: usize = 11;

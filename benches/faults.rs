@@ -7,12 +7,12 @@ use std::process::{Child, Command};
 use std::sync::{Arc, Mutex, mpsc};
 use std::time::{Duration, Instant};
 
-use harness::fault::nemesis::Nemesis;
-use harness::fault::world::{Exit, LeaderStatus, Message, NodeSignal, World};
-use harness::fault::{Demand, Impairment, ScheduledFault};
-use harness::history::nemesis::{FaultChange, LinkTotals};
+use histories::history::nemesis::{FaultChange, LinkTotals};
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
+use workload::fault::nemesis::Nemesis;
+use workload::fault::world::{Exit, LeaderStatus, Message, NodeSignal, World};
+use workload::fault::{Demand, Impairment, ScheduledFault};
 
 const PAUSES: u64 = 200;
 const GAP: Duration = Duration::from_millis(20);
@@ -47,10 +47,10 @@ impl World for OneProcess {
     fn writes_under_way(&self, _: &str) -> u64 {
         0
     }
-    fn standings(&self) -> Vec<harness::fault::world::Standing> {
+    fn standings(&self) -> Vec<workload::fault::world::Standing> {
         Vec::new()
     }
-    fn passages(&self) -> Vec<harness::traffic::Passage> {
+    fn passages(&self) -> Vec<clients::traffic::Passage> {
         Vec::new()
     }
     fn record(&mut self, _: &str, _: FaultChange) {}
@@ -99,7 +99,7 @@ fn pause(number: u64) -> ScheduledFault {
         demands,
         drawn: false,
         pending: None,
-        written: harness::fault::Written { value: "A".into(), draws: None },
+        written: workload::fault::Written { value: "A".into(), draws: None },
     }
 }
 

@@ -10,8 +10,8 @@ use std::io::{self, BufWriter, Write as _};
 use std::path::Path;
 use std::process::Command;
 
-use harness::check::models::Model;
-use harness::seed::Rng;
+use checks::models::Model;
+use histories::seed::Rng;
 use process::{Cost, cost};
 use serde_json::{Value as Json, json};
 

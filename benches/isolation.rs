@@ -12,11 +12,11 @@ use std::path::Path;
 use std::process::Command;
 use std::time::Instant;
 
-use harness::check::Verdict;
-use harness::check::isolation::generate::{Simulation, Store};
-use harness::check::isolation::{Level, Options, judge};
-use harness::history::import;
-use harness::history::transactions::Transactions;
+use checks::Verdict;
+use checks::isolation::generate::{Simulation, Store};
+use checks::isolation::{Level, Options, judge};
+use histories::history::import;
+use histories::history::transactions::Transactions;
 
 type Error = Box<dyn std::error::Error>;
 

@@ -3,12 +3,12 @@
 
 use std::time::Duration;
 
-use harness::check::Verdict;
-use harness::check::generate::{Anomaly, SimulationConfig, Store, inject, simulate};
-use harness::check::plain::{self, CheckOptions};
-use harness::history::calls::{Call, Calls};
-use harness::history::{Outcome, Value};
-use harness::seed::Rng;
+use checks::Verdict;
+use checks::generate::{Anomaly, SimulationConfig, Store, inject, simulate};
+use checks::plain::{self, CheckOptions};
+use histories::history::calls::{Call, Calls};
+use histories::history::{Outcome, Value};
+use histories::seed::Rng;
 
 const CHECKS: [&str; 10] = [
     "eventual",

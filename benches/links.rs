@@ -18,7 +18,7 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::thread;
 use std::time::{Duration, Instant};
 
-use harness::network::{Endpoint, LinkPolicy, Network, Options};
+use network::{Endpoint, LinkPolicy, Network, Options};
 use tokio::io::{AsyncReadExt, AsyncWriteExt, copy_bidirectional_with_sizes};
 use tokio::net::{TcpListener, TcpStream, UdpSocket};
 use tokio::runtime::{Builder, Runtime};
@@ -259,7 +259,7 @@ fn compare(name: &str, unit: &str, measure: Measure, ways: &Ways, plan: &Plan) {
 
 #[cfg(target_os = "linux")]
 fn relay(plan: &Plan) {
-    use harness::network::machine::{self, Wiring};
+    use network::machine::{self, Wiring};
     const PORTS: [u16; 2] = [8000, 9000];
     let Ok(machines) = machine::build(vec![Wiring::default(); 2]) else {
         return println!("relay: not measured without root");

@@ -22,10 +22,10 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 
-use harness::client::{Protocol, Request, connect};
-use harness::history::recorder::{Completion, RecordedRequest, Recorder};
-use harness::history::{Number, Outcome, Value, Version};
-use harness::load::{self, Targets};
+use clients::client::{Protocol, Request, connect};
+use clients::load::{self, Targets};
+use histories::history::recorder::{Completion, RecordedRequest, Recorder};
+use histories::history::{Number, Outcome, Value, Version};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 
 const CLIENTS: u32 = 50;

@@ -6,8 +6,8 @@
 use std::io::{self, BufRead as _, BufReader, PipeReader, PipeWriter, Write as _};
 use std::time::{Duration, Instant};
 
-use harness::network::router::Latency;
-use harness::network::{Endpoint, Network, Options};
+use network::router::Latency;
+use network::{Endpoint, Network, Options};
 
 const IDS: [&str; 2] = ["n0", "n1"];
 const ROUND: Duration = Duration::from_secs(1);

@@ -13,12 +13,12 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use std::thread;
 use std::time::{Duration, Instant};
 
-use harness::client::Protocol;
-use harness::history::Value;
-use harness::history::recorder::Recorder;
-use harness::load::{self, Targets, WrittenValues};
-use harness::network::{Endpoint, Network, Options};
-use harness::traffic::{self, SearchScope, TrafficLog};
+use clients::client::Protocol;
+use clients::load::{self, Targets, WrittenValues};
+use clients::traffic::{self, SearchScope, TrafficLog};
+use histories::history::Value;
+use histories::history::recorder::Recorder;
+use network::{Endpoint, Network, Options};
 use tokio::runtime::Builder;
 
 /// Bytes sent between two searches.

@@ -3,8 +3,8 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use harness::load::LoadSpec;
-use harness::load::Plan;
+use clients::load::LoadSpec;
+use clients::load::Plan;
 
 /// Equal reads and writes of a few keys at one node, without a rate limit.
 pub fn plan(clients: u32, duration: Duration) -> Arc<Plan> {

@@ -12,17 +12,17 @@ use super::overrides::{OverrideArgs, flags, show_assumed, show_errors};
 use super::run::{command, print};
 use super::shrink::{rerun, time};
 use super::{EXIT_BROKEN, EXIT_INTERRUPTED, EXIT_USAGE, names};
-use crate::output::disk;
-use crate::run::interrupt::Interrupt;
-use crate::runner::progress::Board;
-use crate::search::crash::{Commands, Options, Subject, WholeRuns, search, whole_runs};
-use crate::search::hunt::{self, Source};
-use crate::search::trial::Trials;
 use checks::Capability;
 use config::units::show_duration;
+use output::disk;
 use reports::progress::ProgressMode;
 use reports::results::json_text;
 use reports::style::clean;
+use run::interrupt::Interrupt;
+use runner::progress::Board;
+use search::crash::{Commands, Options, Subject, WholeRuns, search, whole_runs};
+use search::hunt::{self, Source};
+use search::trial::Trials;
 use workload::{Command, Overrides, Workload};
 
 pub(super) static CRASH: Command =
@@ -139,7 +139,7 @@ fn perform(args: &CrashArgs, workload: &Workload) -> Exit {
         errors: args.errors,
         fail_fast: args.fail_fast,
         has_seed: args.overrides.seed.is_some(),
-        jobs: args.jobs.map_or_else(|| 1 + crate::runner::allowance::cpus(), usize::from),
+        jobs: args.jobs.map_or_else(|| 1 + runner::allowance::cpus(), usize::from),
         rerun: command(words.chain(args.errors.then(|| "--errors".to_owned())).collect()),
     };
     if !is_recordable {

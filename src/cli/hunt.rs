@@ -12,15 +12,15 @@ use super::overrides::{OverrideArgs, show_assumed, show_errors};
 use super::run::{DEFAULT_RESULTS, print};
 use super::shrink::{rerun, time, unpack};
 use super::{EXIT_BROKEN, EXIT_USAGE, names};
-use crate::output::disk;
-use crate::runner::progress::Board;
-use crate::search::hunt::{Options, Source, Subject, hunt};
-use crate::search::trial::Trials;
-use crate::search::{paths, source};
 use config::units::{self, show_duration};
+use output::disk;
 use reports::progress::ProgressMode;
 use reports::results::json_text;
 use reports::style::clean;
+use runner::progress::Board;
+use search::hunt::{Options, Source, Subject, hunt};
+use search::trial::Trials;
+use search::{paths, source};
 use workload::{Workload, title};
 
 /// Try aimed faults until something breaks, and shrink that run

@@ -4,12 +4,12 @@ use std::path::PathBuf;
 
 use clap::{Args, ValueEnum};
 
-use crate::run::interrupt::Interrupt;
-use crate::run::options::Options;
 use checks::Capability;
 use cluster::sandbox::{self, Isolation};
 use reports::progress::ProgressMode;
 use reports::verdict::{EXIT_BROKEN, EXIT_USAGE};
+use run::interrupt::Interrupt;
+use run::options::Options;
 use workload::Workload;
 
 pub(super) const NEEDS: &[Capability] = &[Capability::Sandbox];

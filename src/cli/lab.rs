@@ -10,14 +10,14 @@ use super::isolation::IsolationArgs;
 use super::overrides::{OverrideArgs, flags, show_assumed, show_errors};
 use super::run::{command, print};
 use super::{EXIT_USAGE, EXIT_VALID, listen};
-use crate::lab::{self, TOURS, Tour};
-use crate::run::engine::{Finished, INTERRUPTED};
-use crate::run::options::Options;
 use checks::{Capability, counted};
+use lab::{self, TOURS, Tour};
 use reports::problems;
 use reports::results::Results;
 use reports::style::Style;
 use reports::table;
+use run::engine::{Finished, INTERRUPTED};
+use run::options::Options;
 use workload::fault::Traced;
 use workload::{Command, Overrides, Workload};
 

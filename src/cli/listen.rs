@@ -7,7 +7,7 @@ use std::process::{Command, Stdio};
 
 use super::run::print;
 use super::{EXIT_BROKEN, EXIT_USAGE};
-use crate::web::{Access, Server, Site};
+use web::{Access, Server, Site};
 
 /// Parses `--host`.
 pub(super) fn host(text: &str) -> Result<IpAddr, &'static str> {

@@ -9,7 +9,7 @@ use clap_complete::Shell;
 use super::EXIT_VALID;
 use super::exit::{Exit, broken};
 use super::run::print;
-use crate::output::OwnFiles;
+use output::OwnFiles;
 
 /// Print the script that completes commands and flags in a shell
 #[derive(clap::Args, Debug)]

@@ -134,6 +134,7 @@ pub fn start(mut words: Vec<OsString>) -> ExitCode {
 
 /// Runs the command line and returns the exit code.
 pub fn main(cli: Cli) -> ExitCode {
+    reports::results::COMMIT.get_or_init(|| env!("HARNESS_COMMIT"));
     let code = perform(cli.command);
     let Some(error) = run::print_error() else { return code };
     eprintln!("error: standard output is incomplete: {error}");

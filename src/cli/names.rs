@@ -4,9 +4,9 @@
 
 use std::path::{Path, PathBuf};
 
-use crate::grade::parse;
 use clients::client::Protocol;
 use config::built_in::{self, FOLDER, PROTOCOLS, RUBRICS};
+use grade::parse;
 
 /// The workload of a folder that a command takes if it can use only one. Each course system has one of these.
 const TYPICAL: [&str; 3] = ["outage", "concurrent", "steady"];

@@ -10,14 +10,14 @@ use super::exit::{Exit, broken, usage};
 use super::isolation::IsolationArgs;
 use super::run::print;
 use super::shrink::folder_of_run;
-use crate::run::folder::HISTORY;
-use crate::run::options::Options;
-use crate::run::simulated::replay::{Frozen, Original, Replay};
 use histories::history::{History, reader};
 use reports::progress::ProgressMode;
 use reports::results::{Results, ViolationRow};
 use reports::style::{Style, clean};
 use reports::table;
+use run::folder::HISTORY;
+use run::options::Options;
+use run::simulated::replay::{Frozen, Original, Replay};
 
 /// Run a simulated run again, step for step
 #[derive(Args, Clone, Debug)]

@@ -10,14 +10,14 @@ use super::check::input::{Input, history_file};
 use super::check::{self, FileResults, MAX_ERROR};
 use super::run::{print_exactly, typed};
 use super::{EXIT_BROKEN, EXIT_USAGE, EXIT_VALID};
-use crate::output::{OwnFiles, disk};
-use crate::run::folder::{self, HISTORY, RESULTS};
 use config::units;
 use loads::RunRecord;
+use output::{OwnFiles, disk};
 use reports::page::{self, Imported, RunFiles};
 use reports::results::{ReadError, Results, Versions};
 use reports::style::{Style, clean, one_line};
 use reports::{junit, markdown, table};
+use run::folder::{self, HISTORY, RESULTS};
 
 /// Show a run or a history as text, a page, pictures or JUnit XML
 #[derive(Args, Clone, Debug)]
@@ -186,7 +186,7 @@ fn show_history(
     let calls = judged.calls.map_or_else(|| check::calls(options, input), Ok)?;
     let mut imported = Imported::new(name, judged.verdict, &judged.found, &calls);
     imported.results.command = Some(typed());
-    imported.results.versions = Versions::here(env!("HARNESS_COMMIT"));
+    imported.results.versions = Versions::here();
     draw(args, &imported.results, &imported.files(), folder)
 }
 
@@ -202,7 +202,7 @@ fn completed(mut results: Results, record: &RunRecord, input: &Input) -> Results
     results.rerun = format!("harness check {}", shell_words::quote(&name));
     let missing = if results.failures.is_empty() { "and failures of the harness are" } else { "is" };
     results.notes.push(format!("made from {name} only: the command {missing} missing"));
-    results.versions = Versions::here(env!("HARNESS_COMMIT"));
+    results.versions = Versions::here();
     results
 }
 
@@ -230,7 +230,7 @@ fn write_pictures(pictures: Vec<(String, String)>, into: &Path) -> std::io::Resu
         eprintln!("note: there is no violation to draw; --html shows all operations");
         return Ok(());
     }
-    std::fs::create_dir_all(into).map_err(crate::output::file::at(into))?;
+    std::fs::create_dir_all(into).map_err(output::file::at(into))?;
     let mut files = OwnFiles::of(into);
     for (name, svg) in pictures {
         let path = files.write_beside(Path::new(&format!("{name}.svg")), &svg)?;

@@ -4,7 +4,7 @@ use std::process::ExitCode;
 
 use super::EXIT_VALID;
 use super::run::print;
-use crate::grade::parse;
+use grade::parse;
 use workload::schema;
 
 /// Print the JSON Schema of workload files, for editors

@@ -9,11 +9,11 @@ use clap::Args;
 use super::EXIT_VALID;
 use super::exit::{broken, usage};
 use super::isolation::{IsolationArgs, fail};
-use crate::run::options::Options;
-use crate::run::simulated;
 use checks::offer::ISOLATED;
 use checks::{Capability, Offer};
 use reports::progress::ProgressMode;
+use run::options::Options;
+use run::simulated;
 
 pub(super) const NEEDS: &[Capability] = &[Capability::Simulator];
 

@@ -12,10 +12,10 @@ use super::isolation::IsolationArgs;
 use super::overrides::{OverrideArgs, flags, show_assumed, show_errors};
 use super::run::{command, print};
 use super::{EXIT_INTERRUPTED, EXIT_INVALID, EXIT_USAGE, EXIT_VALID};
-use crate::attach::{self, Obstacle, Progress, TryOutcome};
-use crate::run::options::Options;
+use attach::{self, Obstacle, Progress, TryOutcome};
 use checks::Capability;
 use reports::style::{Paint, Style, one_line};
+use run::options::Options;
 use workload::{Overrides, Workload};
 
 /// Try one of each operation, and report what prevents a run
@@ -97,7 +97,7 @@ pub fn main(args: &TryArgs) -> Exit {
             return Ok(EXIT_INTERRUPTED);
         }
         // Nodes that cannot write would be blamed.
-        if let Some(why) = crate::output::disk::full(results.path()) {
+        if let Some(why) = output::disk::full(results.path()) {
             return Err(broken(why));
         }
         let mut attempt = attempt.map_err(broken)?;

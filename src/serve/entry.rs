@@ -10,14 +10,14 @@ use serde::Deserialize;
 use super::head::Head;
 use super::layout::{Kind, has, has_file};
 use super::root::Root;
-use crate::grade::journal::JOURNAL;
-use crate::grade::outputs::names;
-use crate::grade::score::{round, show};
-use crate::run::folder::{self, HISTORY, PAGE, RESULTS};
-use crate::search::hunt;
 use checks::{Verdict, counted};
+use grade::journal::JOURNAL;
+use grade::outputs::names;
+use grade::score::{round, show};
 use reports::shrunk::{self, Shrinking};
 use reports::verdict::{EXIT_INVALID, EXIT_VALID};
+use run::folder::{self, HISTORY, PAGE, RESULTS};
+use search::hunt;
 
 /// The most bytes that are read of a journal or of grades.
 const MOST_BYTES: u64 = 256 << 20;

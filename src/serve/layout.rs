@@ -4,11 +4,11 @@
 
 use std::path::Path;
 
-use crate::grade::journal::JOURNAL;
-use crate::grade::outputs::names::{self, SUBMISSIONS};
-use crate::run::folder::{self, HISTORY, PAGE, RESULTS};
-use crate::search::hunt;
+use grade::journal::JOURNAL;
+use grade::outputs::names::{self, SUBMISSIONS};
 use reports::shrunk;
+use run::folder::{self, HISTORY, PAGE, RESULTS};
+use search::hunt;
 
 /// What a command of the harness has made a folder for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

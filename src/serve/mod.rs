@@ -28,13 +28,13 @@ use futures_util::stream::try_unfold;
 use parking_lot::Mutex;
 use tokio::task::spawn_blocking;
 
-use crate::run::folder::{HISTORY, PAGE, RESULTS};
-use crate::run::interrupt::Interrupt;
-use crate::web::{self, Server, Site};
 use layout::Content;
 use page::Filter;
 use reports::style::clean;
 pub use root::Root;
+use run::folder::{HISTORY, PAGE, RESULTS};
+use run::interrupt::Interrupt;
+use web::{self, Server, Site};
 
 pub const SITE: Site = Site { command: "serve", is_read_only: true };
 

@@ -4,8 +4,8 @@ use std::collections::BTreeMap;
 use std::path::Path;
 
 use clojure_reader::edn::{Edn, read};
-use harness::history::calls::Calls;
-use harness::history::import::{self, Options};
+use histories::history::calls::Calls;
+use histories::history::import::{self, Options};
 
 use crate::build::history;
 use crate::cli::{Said, said};
@@ -46,7 +46,7 @@ pub fn written(dir: &tempfile::TempDir, name: &str, text: &str) -> std::path::Pa
 
 /// Everything that a checker sees, as text: interned ids may differ between readings.
 pub fn told(calls: &Calls) -> Vec<String> {
-    let line = |call: &harness::history::calls::Call| {
+    let line = |call: &histories::history::calls::Call| {
         format!("{}-{} {:?} {}", call.invoke, call.ret, call.outcome, calls.describe(call))
     };
     calls.calls.iter().map(line).collect()
@@ -99,12 +99,12 @@ fn a_recorded_run_can_be_converted_for_jepsen() {
     let back = written(&dir, "back.edn", &text);
     let same = import::read(&path, Options::default()).unwrap();
     assert_eq!(told(&import::read(&back, Options::default()).unwrap()), told(&same));
-    let rich = harness::history::reader::read(&path).unwrap();
+    let rich = histories::history::reader::read(&path).unwrap();
     assert_eq!(told(&Calls::from_history(&rich).unwrap()), told(&same));
     // JSON lines of a run are copied.
     let (lines, _) = converted(&path, "jsonl");
     let again = written(&dir, "again.jsonl", &lines);
-    let again = harness::history::reader::read(&again).unwrap();
+    let again = histories::history::reader::read(&again).unwrap();
     assert_eq!((again.ops.len(), again.faults.len()), (rich.ops.len(), rich.faults.len()));
     assert_eq!(again.final_snapshots().len(), rich.final_snapshots().len());
 }

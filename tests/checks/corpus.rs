@@ -2,12 +2,12 @@
 
 use std::time::Duration;
 
-use harness::check::Verdict;
-use harness::check::budget::Budget;
-use harness::check::linearizability::{self, judge};
-use harness::check::models::{Initial, Model};
-use harness::check::plain::{self, CheckOptions};
-use harness::history::import::{self, Options};
+use checks::Verdict;
+use checks::budget::Budget;
+use checks::linearizability::{self, judge};
+use checks::models::{Initial, Model};
+use checks::plain::{self, CheckOptions};
+use histories::history::import::{self, Options};
 use serde_json::Value as Json;
 
 use crate::build::foreign::shared;

@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use harness::check::ladder::LEVELS;
+use checks::ladder::LEVELS;
 use serde_json::Value as Json;
 
 pub use crate::build::foreign::edn;
@@ -261,7 +261,7 @@ fn every_check_can_be_selected_by_name_without_a_panic() {
     let bank = edn(&[(0, "read", "nil", "{0 5}")]);
     let ids = edn(&[(0, "generate", "nil", "1"), (1, "generate", "nil", "2")]);
     let txn = edn(&[(0, "txn", "[[:w :x 1]]", "[[:w :x 1]]"), (1, "txn", "[[:r :x nil]]", "[[:r :x 1]]")]);
-    for check in harness::check::plain::PLAIN {
+    for check in checks::plain::PLAIN {
         let mut judged = 0;
         for text in
             [&register, &keyed, &set, &counter, &queue, &order, &lock, &bank, &ids, &txn, &String::new()]
@@ -360,7 +360,7 @@ fn the_examples_in_the_documentation_are_up_to_date() {
     // The test uses another file name.
     let printed = printed.split_once(": ").map(|(_, rest)| format!("history.edn: {rest}")).unwrap();
     // A build with fewer levels has a shorter ladder; the rest is the same.
-    let whole = LEVELS.iter().all(|level| harness::check::plain::find(level.name).is_some());
+    let whole = LEVELS.iter().all(|level| checks::plain::find(level.name).is_some());
     let part = |text: &str| match whole {
         true => text.to_owned(),
         false => text.split_once("\nlinearizability: ").unwrap().1.to_owned(),

@@ -2,8 +2,8 @@
 
 use std::path::Path;
 
-use harness::history::calls::Calls;
-use harness::history::import::{self, Options};
+use histories::history::calls::Calls;
+use histories::history::import::{self, Options};
 
 use crate::cli::said;
 use crate::foreign::{check, checked, edn};

@@ -6,7 +6,7 @@
 use std::io::Write as _;
 
 use flate2::write::GzEncoder;
-use harness::seed::Rng;
+use histories::seed::Rng;
 use serde_json::{Value as Json, json};
 
 use crate::cli::said;

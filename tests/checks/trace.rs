@@ -1,6 +1,6 @@
 //! `harness trace` as a command.
 
-use harness::history::sent::{SentEnd, SentWrite};
+use histories::history::sent::{SentEnd, SentWrite};
 
 use crate::build::messages::{answered, others, sent, two_writes};
 use crate::cli::{Said, said};

@@ -3,7 +3,7 @@
 use std::fs;
 use std::time::{Duration, Instant};
 
-use harness::cluster::ports;
+use cluster::ports;
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 

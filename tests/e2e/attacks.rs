@@ -90,7 +90,7 @@ fn content(folder: &Path) -> BTreeMap<String, Vec<u8>> {
 /// Finds programs with the rights of their owner, and folders of nodes and builds that others can enter.
 fn lent(folder: &Path) -> Vec<String> {
     let mut found = Vec::new();
-    harness::sandbox::walk::walk(folder, &mut |path, about| {
+    cluster::sandbox::walk::walk(folder, &mut |path, about| {
         let mode = about.permissions().mode();
         let is_closed = ["work", "nodes"].iter().any(|name| path.ends_with(name));
         if !about.is_symlink() && (mode & 0o6000 != 0 || is_closed && mode & 0o077 != 0) {

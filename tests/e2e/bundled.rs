@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::net::TcpListener;
 use std::path::Path;
 
-use harness::history::reader;
+use histories::history::reader;
 use serde_json::{Value as Json, json};
 
 use crate::support::{Ended, Lab, Spec, check};

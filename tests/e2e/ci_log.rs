@@ -69,7 +69,7 @@ fn grades_are_escaped_in_a_log_and_exact_as_data() {
     let lab = Lab::new("ci-log-grades");
     let write = |file: &str, text: &str| std::fs::write(lab.dir.path().join(file), text).unwrap();
     // An item is named after its workload.
-    write("##[error]forged.toml", harness::document::built_in::text("outage").unwrap());
+    write("##[error]forged.toml", config::built_in::text("outage").unwrap());
     let item = "[[item]]\nworkload = '##[error]forged.toml'\nchecks = { lww = 1 }\n";
     write(
         "rubric.toml",

@@ -1,6 +1,6 @@
 //! Nodes that exit unexpectedly during a run.
 
-use harness::history::reader;
+use histories::history::reader;
 
 use crate::support::{Spec, check, python};
 
@@ -76,7 +76,7 @@ fn an_unexpected_exit_is_reported_and_the_heal_restarts_the_node() {
     let history = reader::read(&lab.history()).unwrap();
     let lives = &history.lives["B"];
     assert_eq!(lives.len(), 2, "{lives:?}");
-    let heal_ns = history.phase_began_ns(harness::history::Phase::Heal).unwrap();
+    let heal_ns = history.phase_began_ns(histories::history::Phase::Heal).unwrap();
     let ended_ns = lives[0].ended_ns.unwrap();
     assert!(ended_ns < heal_ns && lives[1].started_ns >= heal_ns && lives[1].ready_ns.is_some(), "{lives:?}");
     assert!(history.final_snapshots().contains_key("B"));

@@ -2,8 +2,8 @@
 
 use std::path::PathBuf;
 
-use harness::history::SentWrites;
-use harness::history::sent::SentWrite;
+use histories::history::SentWrites;
+use histories::history::sent::SentWrite;
 use serde_json::{Value as Json, json};
 
 use crate::common::require;

@@ -109,7 +109,7 @@ fn a_right_a_wrong_and_an_empty_submission_get_their_points() {
     edit("short.toml", "within = \"5s\"", "within = \"1s\"");
     edit("rubric.toml", "convergence = 10, lww = 5", "read-your-writes = 15");
     let output = grade(&lab, "out", &["--jobs", "1"]);
-    if harness::sandbox::probe().unwrap().root {
+    if cluster::sandbox::probe().unwrap().root {
         // The tests run as root, and there is no other user for the nodes.
         expect_code(&output, 4);
         assert!(String::from_utf8_lossy(&output.stderr).contains("would be root of this machine"));

@@ -54,14 +54,14 @@ fn bundled() -> String {
 #[track_caller]
 pub fn require_root() {
     assert!(nix::unistd::geteuid().is_root(), "this test needs root");
-    let closed = harness::sandbox::closed_to_others(Path::new(crate::common::harness()));
+    let closed = cluster::sandbox::closed_to_others(Path::new(crate::common::harness()));
     assert_eq!(closed, None, "this test needs a HARNESS_BINARY that other users can reach");
 }
 
 /// Fails unless nodes can be isolated fully.
 #[track_caller]
 pub fn require_isolation() {
-    let isolation = harness::sandbox::probe().unwrap();
+    let isolation = cluster::sandbox::probe().unwrap();
     assert!(isolation.is_full() && isolation.rooms, "this test needs namespaces: {isolation:?}");
 }
 
@@ -307,7 +307,7 @@ fn sigterm_ends_a_node_without_a_handler() {
 fn concurrent_runs_can_use_the_same_ports() {
     require_isolation();
     let labs = ["one", "two"].map(|name| lab_of(&Spec::new(name)));
-    let free = harness::cluster::ports::allocate(3, None).unwrap();
+    let free = cluster::ports::allocate(3, None).unwrap();
     let port = format!("cluster.port={}", free.first());
     drop(free);
     let arguments = ["--json", "--quiet", "--require-isolation", "--set", &port];

@@ -3,7 +3,7 @@
 use std::path::Path;
 use std::time::{Duration, Instant};
 
-use harness::history::reader;
+use histories::history::reader;
 use nix::sys::signal::Signal;
 
 use crate::support::{Ended, Lab, Running, Spec, cases, python};

@@ -255,7 +255,7 @@ fn requests_by_hand_are_repeated_by_the_saved_workload() {
     assert_eq!(saved.matches("[[request]]").count(), 2, "those of the last experiment: {saved}");
     std::fs::write(&file, saved).unwrap();
     lab.start_file(&file, &["--json", "--quiet"]).wait().expect_code(1);
-    let history = harness::history::reader::read(&lab.history()).unwrap();
+    let history = histories::history::reader::read(&lab.history()).unwrap();
     let typed =
         history.ops.iter().filter(|op| op.key.as_deref() == Some("x") && op.node.as_deref() == Some("A"));
     let typed: Vec<String> = typed.map(|op| format!("{} {}", op.f, op.value.plain())).collect();

@@ -1,6 +1,6 @@
 //! Faults that target the leader of the bundled store.
 
-use harness::history::{History, reader};
+use histories::history::{History, reader};
 use serde_json::{Value as Json, json};
 
 use crate::quorum::{lab, run};

@@ -92,7 +92,7 @@ fn the_edn_of_each_workload_gets_the_verdicts_of_its_run() {
         let row = |check: &serde_json::Value| format!("{} {}", check["name"], check["verdict"]);
         (results["verdict"].clone(), histories::sorted(results["checks"].as_array().unwrap().iter().map(row)))
     };
-    for name in harness::client::maelstrom::Dialect::NAMES {
+    for name in clients::client::maelstrom::Dialect::NAMES {
         let lab = Lab::new(&format!("maelstrom-{name}"));
         let flags =
             [&SHORT[..], &["--set=load.duration=300ms", "--set=fault=[]", "--set=settle.after=0s"]].concat();
@@ -141,7 +141,7 @@ fn a_restarted_node_is_introduced_again_and_messages_are_traced() {
         assert_eq!(log.matches(&format!(r#""dest":"n3","body":{{"type":"{kind}""#)).count(), 2, "{kind}");
     }
     assert!(fs::read_to_string(lab.folder().join("sent.jsonl")).unwrap().contains(r#""write":"0""#));
-    let record = harness::loads::RunRecord::read(&lab.folder().join("history.jsonl")).unwrap();
+    let record = loads::RunRecord::read(&lab.folder().join("history.jsonl")).unwrap();
     assert_eq!(record.observed.declared.load.as_deref(), Some("set"));
     lab.nothing_left();
 }

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::path::Path;
 
-use harness::history::{History, Op, Outcome, Phase, reader};
+use histories::history::{History, Op, Outcome, Phase, reader};
 use serde_json::json;
 
 use crate::common::require;

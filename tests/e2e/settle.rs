@@ -1,6 +1,6 @@
 //! How long a run waits for convergence, and what it reports afterwards.
 
-use harness::history::{Op, reader};
+use histories::history::{Op, reader};
 
 use crate::support::{Ended, Lab, Spec, cases, check, python};
 

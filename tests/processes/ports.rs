@@ -4,8 +4,8 @@ use std::net::{TcpStream, UdpSocket};
 use std::sync::Mutex;
 use std::time::{Duration, Instant};
 
-use harness::cluster::files;
-use harness::cluster::ports::{self, PortBlock};
+use cluster::files;
+use cluster::ports::{self, PortBlock};
 
 /// A port that is free for TCP and UDP on every address, and reserved until the process ends. It is outside the ephemeral range,
 /// so it stays free while its node is down.

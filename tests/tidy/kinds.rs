@@ -3,7 +3,7 @@
 
 use std::collections::BTreeSet;
 
-use harness::check::{Mistake, kinds, names};
+use checks::{Mistake, kinds, names};
 use regex::Regex;
 
 use super::{files, report, root};

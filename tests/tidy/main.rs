@@ -3,11 +3,11 @@
 //!
 //! Sources are read as text. A small lexer separates code, comments and strings to avoid false matches.
 
+mod backends;
 mod circles;
 mod kinds;
 mod links;
 mod operations;
-mod paths;
 
 use std::collections::HashSet;
 use std::fs;
@@ -25,9 +25,6 @@ const MAY_IMPORT: [(&str, &[&str]); 7] = [
     ("crates/network/src/machine/", &[]),
     ("crates/workload/src/fault/", &[]),
 ];
-/// Modules of the harness itself: each may import those before it.
-const ON_TOP: [&str; 10] =
-    ["runner", "checkers", "grade", "run", "search", "attach", "web", "lab", "serve", "cli"];
 
 fn root() -> PathBuf {
     PathBuf::from(env!("CARGO_MANIFEST_DIR"))
@@ -284,31 +281,13 @@ fn imports_flow_one_way() {
             .map(|at| if source.test[at] { "" } else { source.code[at].as_str() })
             .collect();
         for (line, to) in imports(&source.path, &product.join("\n")) {
-            let height = |name: &str| ON_TOP.iter().position(|top| *top == name);
-            let allowed = match MAY_IMPORT.iter().find(|(folder, _)| source.path.starts_with(folder)) {
-                Some((_, allowed)) => allowed.contains(&to.as_str()),
-                None if source.path.starts_with("src/") => {
-                    height(&to).is_none() || height(&to) < height(from)
-                }
-                None => true,
-            };
-            if to != from && !allowed {
+            let layer = MAY_IMPORT.iter().find(|(folder, _)| source.path.starts_with(folder));
+            if to != from && layer.is_some_and(|(_, allowed)| !allowed.contains(&to.as_str())) {
                 problems.push(format!("{}:{line}: {from} imports {to}", source.path));
             }
         }
     }
     report("imports flow one way (MAY_IMPORT in tests/tidy/main.rs):", problems);
-}
-
-#[test]
-fn main_sees_the_command_line_alone() {
-    let main = sources().into_iter().find(|source| source.path == "src/main.rs").unwrap();
-    let used = Regex::new(r"\bharness::([a-z_]+)").unwrap();
-    for (line, code) in main.lines(false) {
-        for hit in used.captures_iter(code) {
-            assert_eq!(&hit[1], "cli", "src/main.rs:{line}");
-        }
-    }
 }
 
 /// A file that is not declared as a module is not compiled, and its tests never run.
@@ -434,8 +413,8 @@ fn the_documentation_names_what_is_shipped() {
         let row = |name: &str| (page.contains(&format!("\n| `{name}` |")), name.to_owned());
         names.into_iter().map(row).collect::<Vec<_>>()
     };
-    let checks = rows("checks.md", harness::check::CHECKS.iter().map(|check| check.name).collect());
-    let faults = rows("faults.md", harness::fault::kinds::FAULTS.iter().map(|fault| fault.name).collect());
+    let checks = rows("checks.md", checks::CHECKS.iter().map(|check| check.name).collect());
+    let faults = rows("faults.md", workload::fault::kinds::FAULTS.iter().map(|fault| fault.name).collect());
     let mut problems = Vec::new();
     for (what, named) in [("workload", workloads.collect()), ("check", checks), ("fault", faults)] {
         assert!(!named.is_empty(), "found no {what}");

@@ -3,7 +3,7 @@
 
 use std::fs;
 
-use harness::loads::LOADS;
+use loads::LOADS;
 use regex::Regex;
 
 use crate::{root, sources};
@@ -29,13 +29,13 @@ const OTHER_MEANINGS: [(&str, &str, &str); 17] = [
     ("src/cli/list.rs", "broadcast", "a folder of workloads"),
     ("crates/tracer/", "write", "a system call"),
     ("crates/tracer/", "open", "a system call"),
-    ("src/search/crash/calls.rs", "open", "a system call"),
+    ("crates/search/src/crash/calls.rs", "open", "a system call"),
     ("src/cli/selftest/", "broadcast", "a bundled system"),
     ("src/cli/selftest/", "echo", "a check"),
     ("src/cli/init/", "broadcast", "a bundled system"),
-    ("src/lab/tour/", "broadcast", "a bundled system"),
-    ("src/lab/openapi.rs", "delete", "a method of HTTP"),
-    ("src/attach/", "delete", "a guess at a path or a command of a program"),
+    ("crates/lab/src/tour/", "broadcast", "a bundled system"),
+    ("crates/lab/src/openapi.rs", "delete", "a method of HTTP"),
+    ("crates/attach/src/", "delete", "a guess at a path or a command of a program"),
     ("src/cli/listen.rs", "open", "a command of macOS"),
     ("src/cli/run/output.rs", "release", "a profile of Cargo"),
     ("crates/checks/src/downtime.rs", "write", "a noun"),
@@ -49,11 +49,11 @@ const OTHER_MEANINGS: [(&str, &str, &str); 17] = [
 const MAY_USE_ITEMS: [(&str, &str); 8] = [
     ("crates/loads/", "the loads themselves"),
     ("crates/checks/src/facts/misread.rs", "the values that reads of a store may return"),
-    ("src/attach/", "the search for the protocol of a store, a chat or a log"),
-    ("src/run/settle/last_look.rs", "the last reads of a store"),
+    ("crates/attach/src/", "the search for the protocol of a store, a chat or a log"),
+    ("crates/run/src/settle/last_look.rs", "the last reads of a store"),
     ("crates/clients/src/client/protocol.rs", "the read of which a snapshot is made"),
     ("crates/clients/src/load/probe.rs", "the same"),
-    ("src/search/crash/repeat.rs", "the same"),
+    ("crates/search/src/crash/repeat.rs", "the same"),
     ("crates/clients/src/load/spec.rs", "the default load"),
 ];
 

@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use harness::workload::{Overrides, Workload};
+use workload::{Overrides, Workload};
 
 const AT: &str = "cluster.at={ x = 'db1:1', y = '[::1]:2', z = '10.0.0.1:2' }";
 
@@ -80,8 +80,8 @@ fn what_cannot_be_reached_or_kept_apart_is_refused() {
 
 #[test]
 fn a_command_that_starts_nodes_refuses_before_anything_else() {
-    static LAB: harness::workload::Command =
-        harness::workload::Command { name: "lab", needs: &[harness::check::Capability::Processes] };
+    static LAB: workload::Command =
+        workload::Command { name: "lab", needs: &[checks::Capability::Processes] };
     let overrides = Overrides { sets: vec![AT.to_owned()], started_by: Some(&LAB), ..Overrides::default() };
     let errors = Workload::parse(super::BASE, Path::new("w.toml"), &overrides).unwrap_err();
     let titles: Vec<&str> = errors.list.iter().map(|problem| &*problem.title).collect();

@@ -4,7 +4,7 @@ use std::fs;
 use std::path::Path;
 use std::process::Command;
 
-use harness::document::built_in;
+use config::built_in;
 
 /// The exit code, standard output and standard error of the binary, run in `folder`.
 fn run(folder: &Path, words: &str) -> (i32, String, String) {
@@ -168,8 +168,8 @@ fn init_writes_workloads_for_the_starter_and_overwrites_nothing() {
         for file in &files {
             let workload: toml::Table = fs::read_to_string(here.join(file)).unwrap().parse().unwrap();
             assert_eq!(workload["vars"]["node"].as_str(), Some("python3 node.py"), "{file}");
-            let overrides = harness::workload::Overrides { node: Some("cat".into()), ..Default::default() };
-            let hints = harness::workload::Workload::load(&here.join(file), &overrides).unwrap().hints;
+            let overrides = workload::Overrides { node: Some("cat".into()), ..Default::default() };
+            let hints = workload::Workload::load(&here.join(file), &overrides).unwrap().hints;
             for page in pages.find_iter(&format!("{hints:?}")) {
                 let text = fs::read_to_string(here.join(page.as_str())).unwrap();
                 assert!(text.starts_with("# ") && !text.contains(".md)") && !text.contains(".md#"), "{text}");

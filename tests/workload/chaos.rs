@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use harness::fault::ScheduledFault;
+use workload::fault::ScheduledFault;
 
 fn drawn(more: &str) -> Vec<ScheduledFault> {
     let base = super::BASE.replace(r#""C"]"#, r#""C", "D", "E"]"#).replace("\"10s\"", "\"10m\"");

@@ -1,8 +1,8 @@
 //! `[checkers]`: what it implies, its mistakes, and what a rubric may do with it.
 
-use harness::check::CheckMode;
-use harness::grade::parse::read;
-use harness::history::checker::Role;
+use checks::CheckMode;
+use grade::parse::read;
+use histories::history::checker::Role;
 
 use super::errors::Page;
 use super::parse;

@@ -2,8 +2,8 @@
 
 use std::collections::BTreeSet;
 
-use harness::fault::{Demand, Work};
-use harness::workload::{NodeFacts, PeerFacts, Situation, Workload, render_node_in};
+use workload::fault::{Demand, Work};
+use workload::{NodeFacts, PeerFacts, Situation, Workload, render_node_in};
 
 use super::errors::Page;
 use super::parse;

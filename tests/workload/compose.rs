@@ -5,10 +5,8 @@ use std::collections::BTreeMap;
 use std::fs;
 use std::path::{Path, PathBuf};
 
-use harness::workload::{
-    Content, Initial, NodeFacts, Overrides, PeerFacts, RenderedNode, Workload, render_node,
-};
 use serde_json::{Value as Json, json};
+use workload::{Content, Initial, NodeFacts, Overrides, PeerFacts, RenderedNode, Workload, render_node};
 
 struct Project(tempfile::TempDir);
 

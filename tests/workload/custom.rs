@@ -2,8 +2,8 @@
 
 use std::sync::Arc;
 
-use harness::load::Plan;
-use harness::workload::{Overrides, PlainWorkload, Workload};
+use clients::load::Plan;
+use workload::{Overrides, PlainWorkload, Workload};
 
 const WORKLOAD: &str = r#"
 seed = 7

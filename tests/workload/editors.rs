@@ -1,6 +1,6 @@
 //! Files as editors save them: they mean the same, or the message names the cause.
 
-use harness::workload::{Overrides, Workload};
+use workload::{Overrides, Workload};
 
 use crate::{BASE, edited, parse};
 

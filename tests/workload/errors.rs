@@ -4,7 +4,7 @@ use std::fmt::Write as _;
 use std::path::Path;
 use std::time::Duration;
 
-use harness::workload::{Overrides, Workload, WorkloadErrors};
+use workload::{Overrides, Workload, WorkloadErrors};
 
 use super::{BASE, edited, led, parse};
 
@@ -197,8 +197,8 @@ fn values() {
             "",
         ],
     );
-    let names: Vec<&str> = harness::check::CHECKS.iter().map(|check| check.name).collect();
-    insta::assert_snapshot!("values", page.0.replace(&harness::check::list(&names), "(all of them)"));
+    let names: Vec<&str> = checks::CHECKS.iter().map(|check| check.name).collect();
+    insta::assert_snapshot!("values", page.0.replace(&checks::list(&names), "(all of them)"));
 }
 
 #[test]

@@ -2,9 +2,9 @@
 
 use std::path::{Path, PathBuf};
 
-use harness::client::protocol::Protocol;
-use harness::document::Problems;
-use harness::workload::{Overrides, Workload};
+use clients::client::protocol::Protocol;
+use config::Problems;
+use workload::{Overrides, Workload};
 
 use super::mutation::fuzz;
 use super::shipped;

@@ -2,8 +2,8 @@
 
 use std::path::Path;
 
-use harness::check::{Mistake, kinds};
-use harness::workload::{Overrides, PlainWorkload, Workload};
+use checks::{Mistake, kinds};
+use workload::{Overrides, PlainWorkload, Workload};
 
 use super::{BASE, parse};
 

@@ -2,7 +2,7 @@
 
 use std::fs;
 
-use harness::workload::{Overrides, Workload};
+use workload::{Overrides, Workload};
 
 use super::BASE;
 
@@ -49,7 +49,7 @@ fn variables_choose_files() {
 fn a_path_is_relative_to_the_file_that_has_it() {
     let part =
         "client.protocol = 'talk.toml'\ncheckers.mine.command = 'sh check.sh'\nvars.node = 'sh node.sh'";
-    let protocol = harness::document::built_in::text("protocols/lab2").unwrap();
+    let protocol = config::built_in::text("protocols/lab2").unwrap();
     let files = [
         ("w.toml", "include = ['base.toml', 'sub/part.toml']"),
         ("base.toml", BASE),

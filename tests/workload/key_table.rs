@@ -5,10 +5,10 @@
 use std::fmt::Write as _;
 use std::path::Path;
 
-use harness::fault::kinds::duration_schema;
-use harness::fault::target::Target;
-use harness::workload::schema::schema;
 use serde_json::Value as Json;
+use workload::fault::kinds::duration_schema;
+use workload::fault::target::Target;
+use workload::schema::schema;
 
 const BEGIN: &str = "<!-- keys:begin -->\n";
 const END: &str = "<!-- keys:end -->";

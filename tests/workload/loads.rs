@@ -2,8 +2,8 @@
 
 use std::path::Path;
 
-use harness::load::SingleRequest;
-use harness::workload::{Overrides, Workload};
+use clients::load::SingleRequest;
+use workload::{Overrides, Workload};
 
 fn load(name: &str, sets: &[&str]) -> Result<Workload, String> {
     let path = Path::new(env!("CARGO_MANIFEST_DIR")).join(format!("workloads/quorum/{name}.toml"));
@@ -91,7 +91,7 @@ fn single_requests_have_the_input_of_their_operation() {
         ("txn", "txn", "[]", "expected 1 to 100 steps"),
         ("txn", "txn", "apple", r#"["r", KEY, null]"#),
     ] {
-        let protocol = harness::client::Protocol::load(&format!("quorum-{name}"), Path::new(".")).unwrap();
+        let protocol = clients::client::Protocol::load(&format!("quorum-{name}"), Path::new(".")).unwrap();
         let request = SingleRequest::new(&protocol, f, "k1", text);
         let said = request.map_or_else(|why| why.to_string(), |request| request.value.to_string());
         assert!(said.contains(expected), "{f} {text}: {said}");

@@ -30,7 +30,7 @@ mod stored;
 
 use std::path::{Path, PathBuf};
 
-use harness::workload::{Overrides, Workload, WorkloadErrors};
+use workload::{Overrides, Workload, WorkloadErrors};
 
 /// A valid workload for tests to modify.
 const BASE: &str = r#"name = "base"

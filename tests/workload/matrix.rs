@@ -3,7 +3,7 @@
 use std::fmt::Write as _;
 use std::path::{Path, PathBuf};
 
-use harness::workload::{Overrides, Workload};
+use workload::{Overrides, Workload};
 
 use super::BASE;
 

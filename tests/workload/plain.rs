@@ -3,13 +3,13 @@
 use std::path::Path;
 use std::process::Command;
 
-use harness::document::built_in;
-use harness::fault::ScheduledFault;
-use harness::fault::kinds::FAULTS;
-use harness::fault::roles::Roles;
-use harness::history::Maintenance;
-use harness::workload::{Overrides, PlainWorkload, Workload};
+use config::built_in;
+use histories::history::Maintenance;
 use proptest::prelude::*;
+use workload::fault::ScheduledFault;
+use workload::fault::kinds::FAULTS;
+use workload::fault::roles::Roles;
+use workload::{Overrides, PlainWorkload, Workload};
 
 use super::properties::with_nodes;
 use super::{BASE, edited, led, parse};

@@ -2,8 +2,8 @@
 
 use std::net::{Ipv4Addr, SocketAddr};
 
-use harness::run::folder::Folder;
-use harness::run::plan::{Addresses, ClusterPlan};
+use run::folder::Folder;
+use run::prepare::plan::{Addresses, ClusterPlan};
 
 use super::{edited, parse};
 
@@ -14,7 +14,7 @@ fn resolve(text: &str, hosts: &[(&str, Ipv4Addr)]) -> (ClusterPlan, Folder) {
     let addresses = Addresses {
         sites: (0..3)
             .map(|at| {
-                harness::run::plan::Site::new(
+                run::prepare::plan::Site::new(
                     hosts
                         .iter()
                         .find(|it| it.0 == ["A", "B", "C"][at])

@@ -4,10 +4,10 @@ use std::collections::BTreeSet;
 use std::path::Path;
 use std::time::Duration;
 
-use harness::fault::roles::Roles;
-use harness::fault::{Demand, ScheduledFault};
-use harness::workload::{Overrides, Workload};
 use proptest::prelude::*;
+use workload::fault::roles::Roles;
+use workload::fault::{Demand, ScheduledFault};
+use workload::{Overrides, Workload};
 
 use super::fuzz::PIECES;
 use super::{BASE, led, parse, shipped};
@@ -152,8 +152,8 @@ proptest! {
     fn chaos_keeps_its_promises(seed in 0..=i64::MAX as u64, nodes in 3_usize..8, target in 0_usize..7, every_ms in 100_u64..2_000) {
         let target = ["\"one\"", "\"random\"", "\"minority\"", "\"n1\"", "[\"n0\", \"n2\"]", "[\"one\", \"leader\"]", "\"follower\""][target];
         // Those of an operator are drawn in `clusters.rs`.
-        let kinds = harness::fault::kinds::FAULTS.iter().map(|kind| kind.name);
-        let kinds: Vec<&str> = kinds.filter(|name| harness::history::Maintenance::of(name).is_none()).collect();
+        let kinds = workload::fault::kinds::FAULTS.iter().map(|kind| kind.name);
+        let kinds: Vec<&str> = kinds.filter(|name| histories::history::Maintenance::of(name).is_none()).collect();
         let text = with_nodes(nodes, &format!(
             "[chaos]\nfaults = {kinds:?}\nevery = \"{every_ms}ms\"\ntargets = {target}\nfor = [\"100ms\", \"3s\"]\nquiet = \"1500ms\"\n"
         ));

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::path::Path;
 
-use harness::workload::{NodeFacts, Overrides, PeerFacts, Workload, render_node};
+use workload::{NodeFacts, Overrides, PeerFacts, Workload, render_node};
 
 use super::{edited, parse};
 
@@ -165,8 +165,10 @@ fn shared_folders_are_there_and_stay_the_same_wherever_the_file_goes() {
 #[test]
 #[cfg(target_os = "linux")]
 fn the_refusal_of_one_port_for_all_says_how_to_allow_namespaces() {
-    use harness::report::progress::ProgressMode;
-    use harness::run::{engine::Options, folder::Folder, setup};
+    use reports::progress::ProgressMode;
+    use run::engine::Options;
+    use run::folder::Folder;
+    use run::start::launch;
 
     let results = tempfile::tempdir().unwrap();
     let folder = Folder::create(results.path(), "base", 1, &[], std::time::UNIX_EPOCH).unwrap();
@@ -185,7 +187,7 @@ fn the_refusal_of_one_port_for_all_says_how_to_allow_namespaces() {
         let mut workload = parse(&edited("nodes =", &format!("{ports}\nnodes ="))).unwrap();
         // The nodes then get no networks of their own, as on a machine that forbids them.
         workload.cluster.host_network = true;
-        let Err(setup::SetupError::System(failure)) = setup::system(&workload, &options, &folder, false)
+        let Err(launch::SetupError::System(failure)) = launch::system(&workload, &options, &folder, false)
         else {
             panic!("{ports} was not refused");
         };

@@ -8,13 +8,13 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
-use harness::check::power::{FAULT_SHARE, Power, detection_probability};
-use harness::check::{Run, Verdict, find};
-use harness::fault::{Demand, Impairment, ScheduledFault};
-use harness::history::{History, reader};
-use harness::load::Plan;
-use harness::seed::Rng;
-use harness::workload::{CheckMode, Overrides, Workload};
+use checks::power::{FAULT_SHARE, Power, detection_probability};
+use checks::{Run, Verdict, find};
+use clients::load::Plan;
+use histories::history::{History, reader};
+use histories::seed::Rng;
+use workload::fault::{Demand, Impairment, ScheduledFault};
+use workload::{CheckMode, Overrides, Workload};
 
 /// A fault that affects 1% of operations.
 #[derive(Clone, Copy, Debug, PartialEq)]

@@ -4,8 +4,8 @@ use std::fmt::Write as _;
 use std::path::Path;
 use std::time::Duration;
 
-use harness::document::Problems;
-use harness::grade::{CheckPoints, Credit, Rubric, parse};
+use config::Problems;
+use grade::{CheckPoints, Credit, Rubric, parse};
 
 const BASE: &str = r#"name = "lab"
 repeats = 3

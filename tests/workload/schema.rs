@@ -1,7 +1,7 @@
 //! The JSON Schema accepts the shipped workloads and has exactly the decoder's keys.
 
-use harness::workload::schema::schema;
 use serde_json::{Value as Json, json};
+use workload::schema::schema;
 
 use super::{BASE, parse, shipped};
 
@@ -51,7 +51,7 @@ fn shipped_workloads_conform() {
     for path in shipped() {
         let document = json_of(&std::fs::read_to_string(&path).unwrap());
         assert_eq!(validator.error(&document), None, "{}", path.display());
-        let resolved = harness::workload::Workload::load(&path, &Default::default()).unwrap().resolved;
+        let resolved = workload::Workload::load(&path, &Default::default()).unwrap().resolved;
         assert!(validator.is_valid(&json_of(&resolved)), "{}, resolved", path.display());
     }
 }

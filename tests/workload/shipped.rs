@@ -6,9 +6,9 @@ use std::process::Command;
 use clap::Parser as _;
 use std::time::Duration;
 
-use harness::fault::Demand;
-use harness::history::Durability;
-use harness::workload::{CheckMode, ClientSpec, NodeFacts, Overrides, PeerFacts, Workload, render_node};
+use histories::history::Durability;
+use workload::fault::Demand;
+use workload::{CheckMode, ClientSpec, NodeFacts, Overrides, PeerFacts, Workload, render_node};
 
 use super::shipped;
 
@@ -182,7 +182,7 @@ fn those_for_other_quorum_stores_have_patience_too() {
 fn what_memory_excuses_is_not_required() {
     for path in shipped().into_iter().filter(|path| system(path).starts_with("quorum")) {
         let workload = load(&path);
-        let ends = |fault: &harness::fault::ScheduledFault| ["kill", "stop", "restart"].contains(&fault.f);
+        let ends = |fault: &workload::fault::ScheduledFault| ["kill", "stop", "restart"].contains(&fault.f);
         let forgets = workload.cluster.durability != Durability::Disk && workload.faults.iter().any(ends);
         for check in ["linearizability", "read-your-writes"] {
             let required = workload.checks.contains(&(check.to_owned(), CheckMode::Required));
@@ -480,7 +480,7 @@ fn the_command_line_validates_and_shows_the_schedule() {
     let output = run(&["schema"]);
     assert_eq!(output.status.code(), Some(0));
     let printed: serde_json::Value = serde_json::from_slice(&output.stdout).unwrap();
-    assert_eq!(printed, harness::workload::schema::schema());
+    assert_eq!(printed, workload::schema::schema());
 }
 
 #[test]

@@ -1,13 +1,13 @@
 //! What users have stored with released versions opens whole. Each folder of `tests/stored/` was written by the commit that
-//! it is named after; only paths were replaced. The gradings of 0.1.0 are tested in `src/grade/class/`.
+//! it is named after; only paths were replaced. The gradings of 0.1.0 are tested in `crates/grade/src/class/`.
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-use harness::report::results::Results;
-use harness::workload::{Overrides, Workload};
+use reports::results::Results;
 use serde_json::{Value as Json, json};
+use workload::{Overrides, Workload};
 
 /// The folders of runs, with their verdicts. The bundled nodes had a bug in the invalid ones.
 const RUNS: [(&str, &str); 18] = [
@@ -229,7 +229,7 @@ fn resumed(folder: &str, files: &[&str], words: &str) -> (tempfile::TempDir, Jso
 }
 
 /// A new version number grades anew on purpose, and then this test needs a grading of that version.
-/// To go on with it would grade the class anew, since one version must judge all; `src/grade/class/tests.rs` has that.
+/// To go on with it would grade the class anew, since one version must judge all; `crates/grade/src/class/tests.rs` has that.
 #[test]
 fn a_grading_gives_the_same_grades_without_a_run() {
     let (folder, journal, grades) = ("05c0c654/grading", "out/grading.jsonl", "out/grades.json");

@@ -5,7 +5,7 @@
 
 use std::path::Path;
 
-use harness::history::import::{Options, read_from};
+use histories::history::import::{Options, read_from};
 use libfuzzer_sys::fuzz_target;
 
 fuzz_target!(|text: &[u8]| {

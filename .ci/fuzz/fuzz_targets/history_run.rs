@@ -5,7 +5,7 @@
 use std::io::BufReader;
 use std::path::Path;
 
-use harness::history::reader::read_from;
+use histories::history::reader::read_from;
 use libfuzzer_sys::fuzz_target;
 
 fuzz_target!(|text: &[u8]| {

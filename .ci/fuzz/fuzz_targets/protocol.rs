@@ -4,8 +4,8 @@
 
 use std::path::Path;
 
-use harness::client::Protocol;
-use harness::document::Problem;
+use clients::client::Protocol;
+use config::Problem;
 use libfuzzer_sys::fuzz_target;
 
 fuzz_target!(|text: &str| {

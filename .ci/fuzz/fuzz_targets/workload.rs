@@ -4,7 +4,7 @@
 
 use std::path::Path;
 
-use harness::workload::{Overrides, Workload};
+use workload::{Overrides, Workload};
 use libfuzzer_sys::fuzz_target;
 
 fuzz_target!(|text: &str| {

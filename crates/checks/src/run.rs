@@ -17,6 +17,7 @@ use histories::history::machine::MachineEvidence;
 use histories::history::model::Settled;
 use histories::history::nemesis::Premise;
 use histories::history::promises::Promises;
+use histories::history::reader::Observed;
 use histories::history::routed::Goals;
 use histories::history::suspended::Suspension;
 use histories::history::{History, Phase};
@@ -73,7 +74,7 @@ pub struct Run<'h> {
     /// In older runs: the number of a director's first fault, if it was to begin any.
     pub directs_from: Option<u64>,
     /// What clients have returned for operations that did not succeed, by their index.
-    pub failed_outputs: Option<&'h BTreeMap<u64, serde_json::Value>>,
+    pub failed_outputs: &'h BTreeMap<u64, serde_json::Value>,
     /// What watchers are promised, if the run had any.
     pub delivery: Option<Promise>,
     /// When the last wait for watchers ended (ns), and how.
@@ -82,6 +83,12 @@ pub struct Run<'h> {
     pub reads_to_the_end: bool,
     /// `None`: it did not end so.
     pub ending: Option<&'h Ending>,
+    derived: Derived<'h>,
+}
+
+/// What follows from the history of a [`Run`].
+#[derive(Default)]
+struct Derived<'h> {
     hides_nodes: OnceLock<bool>,
     copies: OnceLock<Copies<'h>>,
     facts: OnceLock<Facts<'h>>,
@@ -92,7 +99,8 @@ pub struct Run<'h> {
 impl<'h> Run<'h> {
     /// A history of which nothing else is known.
     pub fn new(history: &'h History) -> Self {
-        Self::of(history, loads::guess(history), Goals::default())
+        static UNDECLARED: LazyLock<(Promises, Observed)> = LazyLock::new(Default::default);
+        Self::of(history, loads::guess(history), Goals::default(), &UNDECLARED.0, &UNDECLARED.1)
     }
 
     /// First adds to the history what only all of it together tells. That belongs in the results, too.
@@ -108,107 +116,58 @@ impl<'h> Run<'h> {
         if let Some(probe) = history.ops.iter().find(|op| op.probed().is_some()) {
             history.deliveries.retain(|delivery| delivery.index < probe.index);
         }
+        Self::of(history, load, *goals, promises, observed)
+    }
+
+    /// The same run with a part of its history, to be judged by itself.
+    pub(crate) fn part<'p>(&'p self, history: &'p History) -> Run<'p> {
+        Run { history, backend: self.backend.clone(), derived: Derived::default(), ..*self }
+    }
+
+    fn of(
+        history: &'h History,
+        load: &'static Load,
+        goals: Goals,
+        promises: &'h Promises,
+        observed: &'h Observed,
+    ) -> Self {
+        let declared = &observed.declared;
         let done_ns = history.phase_began_ns(Phase::Done).unwrap_or(u64::MAX);
         let count = observed.suspensions.partition_point(|suspension| suspension.began_ns() < done_ns);
-        let (machines, suspensions) = (&observed.machines[..], &observed.suspensions[..count]);
-        let (maelstrom, hints) = (observed.declared.maelstrom.as_deref(), &observed.declared.hints);
-        let (mismatches, setup) = (&observed.mismatches, Setup::of(&observed.declared));
-        let shards = &observed.declared.shards;
-        Self {
-            checkers: &observed.declared.checkers,
-            machines,
-            file_system: observed.declared.file_system.as_deref(),
-            assertions: &observed.assertions,
-            suspensions,
-            mismatches,
-            unconfirmed: &observed.unconfirmed,
-            maelstrom,
-            hints,
-            shards,
-            setup,
-            delivery: observed.declared.delivery.as_deref().and_then(Promise::from_name),
-            watched: observed.watched,
-            reads_to_the_end: observed.declared.reads_to_the_end,
-            // The lab goes on after an ending.
-            ending: observed.ending.as_ref().filter(|_| done_ns < u64::MAX),
-            is_crash_state: observed.declared.crash_state,
-            is_simulated: observed.declared.simulated,
-            backend: Offer::default().with(&EXTERNAL, observed.declared.ran_already),
-            doubt: observed.doubt.as_deref(),
-            cut_short: observed.cut_short.as_deref(),
-            messages: observed.declared.messages,
-            premises: &observed.declared.premises,
-            promises,
-            refusals: &observed.refusals,
-            has_promises: observed.declared.promises.is_some(),
-            planned: &observed.declared.planned,
-            directs_from: observed.declared.directs_from,
-            failed_outputs: Some(&observed.failed_outputs),
-            ..Self::of(history, load, *goals)
-        }
-    }
-
-    /// A part of this run's history, to be judged by itself.
-    pub(crate) fn part<'p>(&'p self, history: &'p History) -> Run<'p> {
-        let Run { mismatches, unconfirmed, maelstrom, shards, setup, delivery, watched, .. } = *self;
-        Run {
-            promises: self.promises,
-            refusals: self.refusals,
-            has_promises: self.has_promises,
-            mismatches,
-            unconfirmed,
-            maelstrom,
-            shards,
-            setup,
-            delivery,
-            watched,
-            ..Run::of(history, self.load, self.goals)
-        }
-    }
-
-    fn of(history: &'h History, load: &'static Load, goals: Goals) -> Self {
-        static NO_ASSERTIONS: Assertions = Assertions { sightings: Vec::new(), gaps: Vec::new() };
-        static NONE: BTreeMap<u64, String> = BTreeMap::new();
-        static NO_OPS: BTreeSet<u64> = BTreeSet::new();
-        static UNDECLARED: LazyLock<Promises> = LazyLock::new(Promises::default);
-        static NO_HINTS: BTreeMap<String, String> = BTreeMap::new();
         Run {
             history,
             load,
             goals,
-            checkers: &[],
-            machines: &[],
-            file_system: None,
-            assertions: &NO_ASSERTIONS,
-            suspensions: &[],
-            mismatches: &NONE,
-            unconfirmed: &NO_OPS,
-            refusals: &NO_OPS,
-            promises: &UNDECLARED,
-            has_promises: false,
-            planned: &[],
-            maelstrom: None,
-            hints: &NO_HINTS,
-            shards: &[],
-            setup: Setup::default(),
-            is_crash_state: false,
-            is_simulated: false,
-            backend: Offer::default(),
-            doubt: None,
-            directs_from: None,
-            failed_outputs: None,
-            cut_short: None,
-            messages: None,
-            premises: &[],
-            delivery: None,
-            watched: None,
-            reads_to_the_end: false,
-            ending: None,
-            hides_nodes: OnceLock::new(),
-            copies: OnceLock::new(),
-            facts: OnceLock::new(),
-            finals: OnceLock::new(),
-            calls: OnceLock::new(),
+            checkers: &declared.checkers,
+            machines: &observed.machines,
+            file_system: declared.file_system.as_deref(),
+            assertions: &observed.assertions,
+            suspensions: &observed.suspensions[..count],
+            mismatches: &observed.mismatches,
+            unconfirmed: &observed.unconfirmed,
+            maelstrom: declared.maelstrom.as_deref(),
+            hints: &declared.hints,
+            shards: &declared.shards,
+            setup: Setup::of(declared),
+            delivery: declared.delivery.as_deref().and_then(Promise::from_name),
+            watched: observed.watched,
+            reads_to_the_end: declared.reads_to_the_end,
+            // The lab goes on after an ending.
+            ending: observed.ending.as_ref().filter(|_| done_ns < u64::MAX),
+            is_crash_state: declared.crash_state,
+            is_simulated: declared.simulated,
+            backend: Offer::default().with(&EXTERNAL, declared.ran_already),
+            doubt: observed.doubt.as_deref(),
+            cut_short: observed.cut_short.as_deref(),
+            messages: declared.messages,
+            premises: &declared.premises,
+            promises,
+            refusals: &observed.refusals,
+            has_promises: declared.promises.is_some(),
+            planned: &declared.planned,
+            directs_from: declared.directs_from,
+            failed_outputs: &observed.failed_outputs,
+            derived: Derived::default(),
         }
     }
 
@@ -223,7 +182,7 @@ impl<'h> Run<'h> {
 
     /// Whether its clients chose their nodes by themselves.
     pub fn hides_nodes(&self) -> bool {
-        *self.hides_nodes.get_or_init(|| failover::hides_nodes(self.history))
+        *self.derived.hides_nodes.get_or_init(|| failover::hides_nodes(self.history))
     }
 
     /// Whether its set is that of Maelstrom's `broadcast`, whose nodes have messages, and know of no set, key or addition.
@@ -238,16 +197,17 @@ impl<'h> Run<'h> {
 
     /// Which nodes hold data, and what each may have lost.
     pub fn copies(&self) -> &Copies<'h> {
-        self.copies.get_or_init(|| Copies::of(self.history))
+        self.derived.copies.get_or_init(|| Copies::of(self.history))
     }
 
     pub(crate) fn facts(&self) -> &Facts<'h> {
-        self.facts.get_or_init(|| Facts::new(self.history, self.setup))
+        self.derived.facts.get_or_init(|| Facts::new(self.history, self.setup))
     }
 
     /// The final states of the nodes, or the reason why there are none to judge.
     pub(crate) fn finals(&self) -> Result<&Finals<'h>, &str> {
-        self.finals
+        self.derived
+            .finals
             .get_or_init(|| Finals::new(self.facts(), self.promises.may_diverge))
             .as_ref()
             .map_err(String::as_str)
@@ -269,6 +229,6 @@ impl<'h> Run<'h> {
             }
             Some(calls)
         };
-        self.calls.get_or_init(marked).as_ref()
+        self.derived.calls.get_or_init(marked).as_ref()
     }
 }

@@ -1,9 +1,7 @@
 //! `broadcast`: messages that every node delivers.
 
-use histories::history::Keys;
-
 use crate::generator::{Generator, Invoke, Turn};
-use crate::load::{Load, Replica};
+use crate::load::{Keys, Load, Replica};
 use crate::op::{Effect, OpSpec, Shape};
 
 pub static SEND: OpSpec = OpSpec {

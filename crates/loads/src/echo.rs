@@ -1,9 +1,9 @@
 //! `echo`: clients send texts, which must come back as they are.
 
-use histories::history::{Keys, Op, Value};
+use histories::history::{Op, Value};
 
 use crate::generator::{Generator, Invoke, Turn};
-use crate::load::{Load, Replica};
+use crate::load::{Keys, Load, Replica};
 use crate::op::{OpSpec, Shape};
 
 static REPEAT: OpSpec = OpSpec { has_key: false, input: Shape::Value, ..OpSpec::reading("echo") };

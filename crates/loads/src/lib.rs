@@ -30,9 +30,8 @@ pub mod watch;
 
 pub use common::{Common, LIVE_KEYS};
 pub use generator::{CatchUp, FIRST_NUMBER, Generator, Invoke, Settings, Turn, padding};
-pub use histories::history::Keys;
 pub use inputs::{Inputs, Values};
-pub use load::{Load, Replica, is_blank};
+pub use load::{Keys, Load, Replica, is_blank};
 pub use lock::WRITE as FENCED_WRITE;
 pub use op::{Effect, OpSpec, Shape};
 pub use record::RunRecord;

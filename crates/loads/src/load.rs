@@ -3,7 +3,7 @@
 use std::fmt;
 use std::sync::Arc;
 
-use histories::history::{History, Keys, Op, Value};
+use histories::history::{History, Op, Value};
 
 use crate::custom::declaration::Declaration;
 use crate::custom::drawer::Drawer;
@@ -16,6 +16,17 @@ pub(crate) static OTHER: OpSpec = OpSpec { output: Shape::Nothing, may_fail: tru
 
 type MakeCall = fn(&Arc<str>, u64) -> Invoke;
 type MakeCatchUp = fn(&Settings) -> Box<dyn CatchUp>;
+
+/// What the keys of a load's operations are.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Keys {
+    /// Operations have none.
+    Absent,
+    /// Names of objects, which are replaced by new ones from time to time (`load.rotate`).
+    Rotating,
+    /// Names of logs, which have subscribers. They are never replaced, as the whole log is checked.
+    Topics,
+}
 
 /// A kind of load.
 pub struct Load {

@@ -1,11 +1,11 @@
 //! `log`: topics, to which messages are appended.
 
-use histories::history::{Keys, Op, Outcome, Value};
+use histories::history::{Op, Outcome, Value};
 use histories::seed::Rng;
 
 use crate::generator::{Generator, Invoke, Settings, Turn};
 use crate::listing::Listing;
-use crate::load::{Load, Replica};
+use crate::load::{Keys, Load, Replica};
 use crate::op::{Effect, OpSpec, Shape};
 
 pub static PUBLISH: OpSpec = OpSpec::changing("publish", Effect::Adds, Shape::Message);

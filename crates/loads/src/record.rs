@@ -12,7 +12,7 @@ use crate::custom::Declaration;
 use crate::load::Load;
 use crate::registry::{find, guess};
 
-/// A history, and the facts of its run for which the released type [`History`] has no place.
+/// A history, and what the harness was told and has observed of its run.
 pub struct RunRecord {
     pub history: History,
     pub load: &'static Load,

@@ -1,9 +1,9 @@
 //! `unique-ids`: clients ask for ids, of which no two may be equal.
 
-use histories::history::{Keys, Value};
+use histories::history::Value;
 
 use crate::generator::Invoke;
-use crate::load::{Load, Replica};
+use crate::load::{Keys, Load, Replica};
 use crate::op::{Effect, OpSpec, Shape};
 
 static GENERATE: OpSpec = OpSpec {

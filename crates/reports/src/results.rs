@@ -667,13 +667,16 @@ pub struct Versions {
     pub cpus: u64,
 }
 
+/// The commit of the binary, or an empty text. The command line sets it, so that a new commit rebuilds no other crate.
+pub static COMMIT: std::sync::OnceLock<&str> = std::sync::OnceLock::new();
+
 impl Versions {
-    /// The versions on this machine. `commit` is empty if it is unknown.
-    pub fn here(commit: &str) -> Self {
+    /// The versions on this machine.
+    pub fn here() -> Self {
         let kernel = fs::read_to_string("/proc/sys/kernel/osrelease").ok();
         Versions {
             harness: env!("CARGO_PKG_VERSION").to_owned(),
-            commit: (!commit.is_empty()).then(|| commit.to_owned()),
+            commit: COMMIT.get().filter(|commit| !commit.is_empty()).map(ToString::to_string),
             os: format!("{} {}", std::env::consts::OS, std::env::consts::ARCH),
             kernel: kernel.map(|release| release.trim().to_owned()),
             cpus: std::thread::available_parallelism().map_or(1, |count| count.get() as u64),

@@ -317,6 +317,24 @@ pub fn terminal_width(fd: libc::c_int) -> Option<usize> {
     (answer == 0 && size.ws_col > 0).then_some(usize::from(size.ws_col))
 }
 
+/// Replaces the standard macro, because errors and warnings quote nodes, histories and file names. It [`clean`]s the line, so
+/// that none of them can control the terminal or a CI system.
+#[macro_export]
+macro_rules! eprintln {
+    ($($part:tt)*) => { $crate::style::to_stderr(&($crate::style::clean(&format!($($part)*)) + "\n")) };
+}
+
+/// The same for text that is laid out already.
+#[macro_export]
+macro_rules! eprint {
+    ($($part:tt)*) => { $crate::style::to_stderr(&format!($($part)*)) };
+}
+
+/// Unlike the standard macros, it does not panic on a closed pipe or a full disk.
+pub fn to_stderr(text: &str) {
+    let _ = std::io::Write::write_all(&mut std::io::stderr(), secrets::mask_known(text).as_bytes());
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -4,7 +4,6 @@ use std::path::{Path, PathBuf};
 
 use super::input::Input;
 use super::own_args::OwnArgs;
-use crate::run::folder::has_checker;
 use checks::budget::Budget;
 use checks::isolation::{Assumption, Level};
 use checks::models::{Initial, Model};
@@ -12,6 +11,7 @@ use config::units;
 use histories::history::Durability;
 use histories::history::checker::Checker;
 use histories::history::import::{Format, Order};
+use run::folder::has_checker;
 
 /// Arguments of `harness check`.
 #[derive(clap::Args, Clone, Debug)]

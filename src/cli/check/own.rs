@@ -5,7 +5,6 @@
 use serde_json::json;
 
 use super::{Args, FileResults, Input};
-use crate::checkers;
 use checks::operations::Judged;
 use checks::own::{self, Subject, interned};
 use checks::plain::CheckOptions;
@@ -15,6 +14,7 @@ use histories::history::checker::Checker;
 use histories::history::import::{self, Format};
 use reports::results::{CheckRow, ViolationRow};
 use reports::style::{Style, one_line};
+use run::finish::checkers;
 
 /// Judges the history of another tool with the programs of the command line. They get it without the guesses that the built-in
 /// checks need.

@@ -7,7 +7,6 @@ use serde_json::Value as Json;
 
 use super::file_results::{FileResults, check_json};
 use super::{Args, Input, own};
-use crate::checkers::{self, Programs};
 use checks::models::Model;
 use checks::own::is_free;
 use checks::plain::CheckOptions;
@@ -19,6 +18,7 @@ use reports::results::{CheckRow, Failure};
 use reports::style::{Paint, Style};
 use reports::verdict::beside_checks;
 use reports::{Results, RunFacts, plain as shown, shorten, table};
+use run::finish::checkers::{self, Programs};
 
 /// The most violations of one check that are drawn.
 const MAX_DRAWN: usize = 3;

@@ -3,10 +3,10 @@
 use std::io;
 use std::path::Path;
 
-use crate::grade::outputs::names::GRADEBOOK;
-use crate::grade::roster::Roster;
-use crate::grade::score::ClassScore;
-use crate::output::OwnFiles;
+use grade::outputs::names::GRADEBOOK;
+use grade::roster::Roster;
+use grade::score::ClassScore;
+use output::OwnFiles;
 use reports::style::{clean, one_line};
 
 /// Reads the roster, and makes sure before any run that the gradebook can be written to `out`.

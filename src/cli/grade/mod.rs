@@ -18,23 +18,23 @@ use super::names::{self, Notes};
 use super::overrides::show_errors;
 use super::run::{print_exactly, prints_to_log};
 use super::{EXIT_INTERRUPTED, EXIT_INVALID, EXIT_UNKNOWN, EXIT_USAGE, EXIT_VALID};
-use crate::grade::class::{self, GradeError, Grading};
-use crate::grade::discover::{self, DiscoverError, Download, Submission};
-use crate::grade::journal::{JOURNAL, Journal, KnownResults};
-use crate::grade::merge;
-use crate::grade::outputs;
-use crate::grade::outputs::names::{GRADEBOOK, RUBRIC, SUBMISSIONS};
-use crate::grade::prepare::BuildIsolation;
-use crate::grade::reference::{self, Outcome};
-use crate::grade::roster::Roster;
-use crate::grade::score::{ClassScore, SubmissionScore, score};
-use crate::grade::{ClassPart, Rubric, parse};
-use crate::output::{disk, file};
-use crate::runner::{self, host, own_network};
 use cluster::sandbox::{self, IN_FORCE, Isolation};
 use config::built_in;
+use grade::class::{self, GradeError, Grading};
+use grade::discover::{self, DiscoverError, Download, Submission};
+use grade::journal::{JOURNAL, Journal, KnownResults};
+use grade::merge;
+use grade::outputs;
+use grade::outputs::names::{GRADEBOOK, RUBRIC, SUBMISSIONS};
+use grade::prepare::BuildIsolation;
+use grade::reference::{self, Outcome};
+use grade::roster::Roster;
+use grade::score::{ClassScore, SubmissionScore, score};
+use grade::{ClassPart, Rubric, parse};
+use output::{disk, file};
 use reports::progress::ProgressMode;
 use reports::style::{Style, clean, one_line};
+use runner::{self, host, own_network};
 use workload::title;
 
 /// Grade a class: every submission against a rubric
@@ -233,7 +233,7 @@ fn grade(args: &GradeArgs, rubric: &Rubric, rubric_text: Option<&str>, out: &Pat
         eprintln!("warning: isolation is missing: {missing}");
     }
     let jail = BuildIsolation { isolation: &isolation, hidden: &[], own_network };
-    crate::grade::compose::check_machine(&rubric.submission, &jail).map_err(broken)?;
+    grade::compose::check_machine(&rubric.submission, &jail).map_err(broken)?;
     std::fs::create_dir_all(out).map_err(|error| broken(format!("{}: {error}", out.display())))?;
     let jobs = jobs(args, rubric, own_network);
     let interrupt = interrupt()?;
@@ -297,7 +297,7 @@ fn of_class(
     }
     let download = Download::unpack(from, out)
         .map_err(|error| if disk::is_full(&error) { broken(error) } else { usage(error) })?;
-    let mut submissions = match &download {
+    let submissions = match &download {
         Some(download) => download.submissions(&rubric.submission.requires),
         None => discover::discover(from, own),
     }
@@ -307,12 +307,6 @@ fn of_class(
         )),
         error => usage(error),
     })?;
-    // The grading reports a journal that cannot be read.
-    if !args.fresh
-        && let Ok(KnownResults { part: Some(part), .. }) = KnownResults::read(&out.join(JOURNAL))
-    {
-        discover::keep_names(&mut submissions, &part.submissions);
-    }
     Ok((submissions, download))
 }
 

@@ -6,12 +6,12 @@ use std::io::{self, Write as _};
 
 use parking_lot::Mutex;
 
-use crate::grade::class::Event;
-use crate::grade::discover::Submission;
-use crate::grade::{Mark, UnitId, UnitRecord};
-use crate::runner::progress::{Board, LiveLine};
+use grade::class::Event;
+use grade::discover::Submission;
+use grade::{Mark, UnitId, UnitRecord};
 use reports::progress::ProgressMode;
 use reports::style::{clean, one_line};
+use runner::progress::{Board, LiveLine};
 
 /// The longest line, in characters.
 const WIDTH: usize = 200;

@@ -68,7 +68,6 @@ enum Other {
 #[derive(Clone, Copy, Debug, ValueEnum)]
 enum System {
     /// A replicated key-value store with Lamport clocks, in which the last writer wins
-    #[value(alias = "lww")]
     Lab2,
     /// A key-value store with a leader and quorums
     Quorum,
@@ -77,7 +76,6 @@ enum System {
     /// A replicated publish/subscribe log
     Pubsub,
     /// A node for Maelstrom's workloads and the Gossip Glomers challenges
-    #[value(alias = "glomers")]
     Maelstrom,
 }
 
@@ -134,7 +132,7 @@ pub fn main(args: &InitArgs) -> Exit {
     let is_here = folder == Path::new(".");
     for (file, text) in start.files {
         let path = if is_here { file } else { folder.join(file) };
-        match crate::output::file::create(&path, &text) {
+        match output::file::create(&path, &text) {
             Ok(true) => print(&format!("wrote {}", path.display())),
             Ok(false) => print(&format!("kept  {}, which exists", path.display())),
             Err(error) => {

@@ -11,7 +11,6 @@ use super::store::{self, STORE};
 use super::translate::{self, Translated};
 use crate::cli::run::{print, typed};
 use crate::cli::{EXIT_BROKEN, EXIT_INTERRUPTED};
-use crate::run::engine::{self, Finished, Options};
 use checks::{CheckMode, Verdict};
 use clients::client::maelstrom::Dialect;
 use histories::history::History;
@@ -21,6 +20,7 @@ use reports::progress::ProgressMode;
 use reports::results::Results;
 use reports::style::{Paint, Style};
 use reports::table;
+use run::engine::{self, Finished, Options};
 use workload::{Overrides, Workload};
 
 /// How a test ended.
@@ -102,7 +102,7 @@ impl<'a> Tester<'a> {
         (results.rerun, results.file) =
             (crate::cli::shrink::rerun(saved.as_ref(), &self.program.isolation.all_flags()), saved);
         results.command = Some(typed());
-        results.write(&folder.results()).map_err(crate::output::file::at(&folder.results()))?;
+        results.write(&folder.results()).map_err(output::file::at(&folder.results()))?;
         if self.program.log_stderr {
             results
                 .nodes

@@ -5,13 +5,13 @@ use std::io::{self, BufWriter};
 use std::path::Path;
 use std::time::Duration;
 
-use crate::output::file;
-use crate::run::folder::{Folder, point_or_warn};
 use histories::history::export::{Target, convert};
 use histories::history::import::Options;
 use loads::RunRecord;
+use output::file;
 use reports::page::{self, RunFiles};
 use reports::results::Results;
+use run::folder::{Folder, point_or_warn};
 
 /// The folder of all runs, in the current directory.
 pub const STORE: &str = "store";

@@ -15,9 +15,9 @@ use super::isolation::interrupt;
 use super::names::{self, Notes};
 use super::overrides::show_errors;
 use super::{EXIT_INTERRUPTED, EXIT_USAGE, EXIT_VALID};
-use crate::runner::{self, own_network};
 use checks::Capability;
 use reports::overview::WorkloadRow;
+use runner::{self, own_network};
 use workload::{Cells, Workload};
 
 /// Runs `harness run`: validates all files, then runs them.

@@ -4,7 +4,7 @@ use std::io::{self, IsTerminal as _, Write as _};
 use std::path::Path;
 use std::sync::OnceLock;
 
-use crate::output::disk;
+use output::disk;
 
 /// Why standard output is incomplete, if it is.
 static PRINT_ERROR: OnceLock<io::Error> = OnceLock::new();

@@ -9,11 +9,7 @@ use super::args::{DEFAULT_RESULTS, RunArgs};
 use super::output::{command, print};
 use crate::cli::overrides::{flags, show_errors};
 use crate::cli::{EXIT_BROKEN, EXIT_INTERRUPTED, EXIT_INVALID, EXIT_UNKNOWN, EXIT_USAGE, EXIT_VALID};
-use crate::output::OwnFiles;
-use crate::run::engine::{self, Finished};
-use crate::run::folder;
-use crate::run::options::Options;
-use crate::runner::{self, Capacity, Jobs};
+use output::OwnFiles;
 use reports::github;
 use reports::matrix::{CellFiguresBuilder, MatrixAxis, MatrixCell, MatrixSummary};
 use reports::overview::WorkloadRow;
@@ -22,6 +18,10 @@ use reports::repeat::{RepeatSummary, worse};
 use reports::results::Results;
 use reports::style::{Paint, Style};
 use reports::table;
+use run::engine::{self, Finished};
+use run::folder;
+use run::options::Options;
+use runner::{self, Capacity, Jobs};
 use workload::{Axis, Cells, Overrides, Workload, WorkloadErrors};
 
 /// Runs all repeats of one file in each cell of its matrix, adds them to `row`, and returns the exit code.

@@ -15,13 +15,13 @@ use super::args::RunArgs;
 use super::output::print;
 use super::part::Part;
 use crate::cli::{EXIT_BROKEN, EXIT_INTERRUPTED, EXIT_VALID};
-use crate::runner::progress::{Board, LiveLine};
-use crate::runner::{self, Capacity, Stop, process};
 use reports::github;
 use reports::overview::{self, WorkloadRow};
 use reports::progress::ProgressMode;
 use reports::repeat::worse;
 use reports::style::{Style, clean};
+use runner::progress::{Board, LiveLine};
+use runner::{self, Capacity, Stop, process};
 
 /// After so long without a line, a log gets one of progress: CI systems end a job that is silent for 10 minutes.
 const LONGEST_SILENCE: Duration = Duration::from_secs(300);

@@ -16,18 +16,18 @@ pub use cases::{CASES, Case, PROMISES_TOO_MUCH, Proof, SHIPPED};
 
 use super::exit::{Exit, broken, usage};
 use super::{EXIT_INTERRUPTED, EXIT_INVALID, EXIT_VALID};
-use crate::output::{OwnFiles, disk, file};
-use crate::run::interrupt::Interrupt;
-use crate::runner::host::HostWatch;
-use crate::runner::process::{self, RunEnd};
-use crate::runner::progress::Board;
-use crate::runner::{self, Capacity, Stop};
 use config::built_in;
 use config::did_you_mean;
+use output::{OwnFiles, disk, file};
 use reports::progress::ProgressMode;
 use reports::results::{CheckRow, Results};
 use reports::selftest::{self, SelftestRow};
 use reports::style::{Style, clean};
+use run::interrupt::Interrupt;
+use runner::host::HostWatch;
+use runner::process::{self, RunEnd};
+use runner::progress::Board;
+use runner::{self, Capacity, Stop};
 
 /// Test the harness itself on the bundled bugs and correct nodes
 #[derive(Args, Clone, Debug)]

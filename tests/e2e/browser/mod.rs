@@ -13,15 +13,15 @@ use std::collections::BTreeMap;
 use std::path::PathBuf;
 use std::sync::Arc;
 
-use harness::check::generate::{GeneratorConfig, generate};
-use harness::check::{Cause, CheckMode, CheckResult, Run, Verdict, Violation, find};
-use harness::history::calls::OPEN;
-use harness::history::{
+use checks::generate::{GeneratorConfig, generate};
+use checks::{Cause, CheckMode, CheckResult, Run, Verdict, Violation, find};
+use histories::history::calls::OPEN;
+use histories::history::{
     Contract, Delivery, Entry, Fault, History, Number, Op, Outcome, Phase, Value, Version,
 };
-use harness::report::page::{self, Messages, NodeLog, RunFiles};
-use harness::report::{Results, RunFacts};
-use harness::seed::Rng;
+use histories::seed::Rng;
+use reports::page::{self, Messages, NodeLog, RunFiles};
+use reports::{Results, RunFacts};
 use serde_json::{Map, Value as Json, json};
 
 use cdp::Browser;
@@ -62,7 +62,7 @@ fn history(count: usize, seconds: u64, keys: u32) -> History {
             process: u64::from(call.process),
             f: functions[usize::from(call.f)].clone(),
             key: keys[call.key as usize].clone(),
-            value: calls.values.get(if call.input == harness::history::calls::ValueId::NIL {
+            value: calls.values.get(if call.input == histories::history::calls::ValueId::NIL {
                 call.output
             } else {
                 call.input

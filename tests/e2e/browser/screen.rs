@@ -1,6 +1,6 @@
 //! The page as a debugger: a finding, and what happened at its moment, on the screen of a small laptop.
 
-use harness::report::page::{Messages, RunFiles};
+use reports::page::{Messages, RunFiles};
 use serde_json::json;
 
 use super::cdp::Browser;

@@ -4,8 +4,8 @@ use std::io::{BufRead as _, BufReader, Write as _};
 use std::path::Path;
 use std::sync::Arc;
 
-use harness::client::{Answer, Protocol, Request, connect};
-use harness::history::{Number, Outcome, Value, Version};
+use clients::client::{Answer, Protocol, Request, connect};
+use histories::history::{Number, Outcome, Value, Version};
 
 use crate::client::serve::{PATIENT, answering, both, http, lab2, read, request, server, write};
 

@@ -5,8 +5,8 @@ use std::net::Shutdown;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex, mpsc};
 
-use harness::client::{Protocol, Request, connect};
-use harness::history::{Outcome, Value};
+use clients::client::{Protocol, Request, connect};
+use histories::history::{Outcome, Value};
 
 use crate::client::serve::{
     HASTY, PATIENT, answering, both, http, lab2, nobody, read, request, server, write,

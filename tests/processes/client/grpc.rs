@@ -7,9 +7,9 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use bytes::Bytes;
+use clients::client::{Protocol, connect};
 use h2::Reason;
-use harness::client::{Protocol, connect};
-use harness::history::{Outcome, Value};
+use histories::history::{Outcome, Value};
 use prost::Message as _;
 use tokio::net::TcpListener;
 
@@ -105,7 +105,7 @@ async fn server(reply: impl Fn(&str, &[u8]) -> Reply + Send + 'static) -> (Socke
     (address, calls)
 }
 
-async fn answering(reply: Reply, timeout: Duration) -> (Box<dyn harness::client::Client>, Calls) {
+async fn answering(reply: Reply, timeout: Duration) -> (Box<dyn clients::client::Client>, Calls) {
     let (address, calls) = server(move |_, _| reply.clone()).await;
     (connect(parse(&inline(), OPERATIONS).unwrap(), address, timeout), calls)
 }

@@ -8,11 +8,11 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 
-use harness::client::Protocol;
-use harness::history::recorder::Recorder;
-use harness::history::{Outcome, Value};
-use harness::load::LoadSpec;
-use harness::load::{self, Live, LoadStats, Plan, Prober, Targets};
+use clients::client::Protocol;
+use clients::load::LoadSpec;
+use clients::load::{self, Live, LoadStats, Plan, Prober, Targets};
+use histories::history::recorder::Recorder;
+use histories::history::{Outcome, Value};
 use serde_json::{Value as Json, json};
 use tempfile::TempDir;
 use tokio::sync::watch;

@@ -5,8 +5,8 @@ use std::net::SocketAddr;
 use std::path::Path;
 use std::sync::Arc;
 
-use harness::client::{Answer, Protocol, Request, connect};
-use harness::history::{Outcome, Value};
+use clients::client::{Answer, Protocol, Request, connect};
+use histories::history::{Outcome, Value};
 
 use crate::client::serve::{PATIENT, answering, http, request, server};
 

@@ -2,10 +2,10 @@
 
 use std::time::Duration;
 
-use harness::history::{Outcome, Value};
-use harness::load::{self, LoadSpec};
-use harness::loads::register::{READ, WRITE};
-use harness::loads::{Generator, Invoke, Load, Turn};
+use clients::load::{self, LoadSpec};
+use histories::history::{Outcome, Value};
+use loads::register::{READ, WRITE};
+use loads::{Generator, Invoke, Load, Turn};
 use serde_json::{Value as Json, json};
 
 use crate::client::load::{Stage, spec};

@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use harness::client::Protocol;
+use clients::client::Protocol;
 
 const GOOD: &str = r#"
 [read]

@@ -3,8 +3,8 @@
 use std::path::Path;
 use std::sync::{Arc, LazyLock, mpsc};
 
-use harness::client::{Answer, Protocol, Request, connect};
-use harness::history::{Claim, Outcome, Value};
+use clients::client::{Answer, Protocol, Request, connect};
+use histories::history::{Claim, Outcome, Value};
 
 use crate::client::serve::{PATIENT, answering, http, request, server};
 

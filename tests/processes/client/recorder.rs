@@ -5,12 +5,12 @@ use std::path::Path;
 use std::process::Stdio;
 use std::sync::Arc;
 
-use harness::history::model::Held;
-use harness::history::nemesis::{
+use histories::history::model::Held;
+use histories::history::nemesis::{
     DatagramTotals, Edge, Event, Evidence, Exit, FaultChange, Link, LinkTotals, Links,
 };
-use harness::history::recorder::{Completion, RecordedRequest, Recorder};
-use harness::history::{Number, Outcome, Phase, Value, Version, reader};
+use histories::history::recorder::{Completion, RecordedRequest, Recorder};
+use histories::history::{Number, Outcome, Phase, Value, Version, reader};
 use serde_json::{Value as Json, json};
 
 use crate::second;

@@ -8,10 +8,10 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use harness::client::Protocol;
-use harness::history::Sessions;
-use harness::load::{LoadSpec, Route};
-use harness::load::{Prober, StatusWatch};
+use clients::client::Protocol;
+use clients::load::{LoadSpec, Route};
+use clients::load::{Prober, StatusWatch};
+use histories::history::Sessions;
 use serde_json::{Value as Json, json};
 
 use crate::client::load::{Stage, spec};

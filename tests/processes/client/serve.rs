@@ -6,9 +6,9 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
-use harness::client::{Answer, Client, Protocol, Request, connect};
-use harness::cluster::files;
-use harness::history::Value;
+use clients::client::{Answer, Client, Protocol, Request, connect};
+use cluster::files;
+use histories::history::Value;
 
 use crate::ports::free_port;
 

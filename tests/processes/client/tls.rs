@@ -5,8 +5,8 @@ use std::net::SocketAddr;
 use std::process::{Command, Stdio};
 use std::sync::Arc;
 
-use harness::client::{Protocol, connect};
-use harness::history::{Outcome, Value};
+use clients::client::{Protocol, connect};
+use histories::history::{Outcome, Value};
 
 use crate::client::serve::{PATIENT, http, read, server, write};
 use crate::common::require;

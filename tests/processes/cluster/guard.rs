@@ -3,7 +3,7 @@
 use std::io::Read as _;
 use std::net::{TcpListener, TcpStream, UdpSocket};
 
-use harness::cluster::{NodeEvent, NodeState, Signal};
+use cluster::{NodeEvent, NodeState, Signal};
 
 use super::{eventually, launch, python, soon, spec};
 use crate::common::require;

@@ -12,10 +12,8 @@ use std::sync::mpsc::{Receiver, channel};
 use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 
-use harness::cluster::console::Console;
-use harness::cluster::{
-    Cluster, ClusterError, CpuWaits, ExitStatus, Launch, NodeEvent, NodeSpec, NodeState, Signal,
-};
+use cluster::console::Console;
+use cluster::{Cluster, ClusterError, CpuWaits, ExitStatus, Launch, NodeEvent, NodeSpec, NodeState, Signal};
 
 use crate::common::require;
 use crate::second;
@@ -57,7 +55,7 @@ fn spec(dir: &Path, id: &str, argv: &[&str]) -> NodeSpec {
         log_path: dir.join(format!("nodes/{id}.log")),
         log_limit_bytes: 1 << 20,
         ports: Vec::new(),
-        jail: harness::sandbox::Jail::default(),
+        jail: cluster::sandbox::Jail::default(),
         links: Vec::new(),
         console: None,
         tracer: None,

@@ -8,7 +8,7 @@ use std::net::{Shutdown, TcpStream};
 use std::thread;
 use std::time::Duration;
 
-use harness::network::{LinkPolicy, Options};
+use network::{LinkPolicy, Options};
 
 use super::support::*;
 

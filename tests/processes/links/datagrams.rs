@@ -4,7 +4,7 @@ use std::io::ErrorKind;
 use std::net::{Ipv4Addr, SocketAddr, UdpSocket};
 use std::time::{Duration, Instant};
 
-use harness::network::{Addressing, DatagramFaults, Endpoint, LinkCounters, LinkPolicy, Network, Options};
+use network::{Addressing, DatagramFaults, Endpoint, LinkCounters, LinkPolicy, Network, Options};
 
 use super::support::*;
 

@@ -9,8 +9,8 @@ use std::sync::Mutex;
 use std::thread;
 use std::time::Duration;
 
-use harness::network::{Endpoint, Network, Options};
-use harness::seed::Rng;
+use histories::seed::Rng;
+use network::{Endpoint, Network, Options};
 use socket2::SockRef;
 
 use super::programs::{Outcome, Program, is_late};

@@ -15,7 +15,7 @@ mod traffic;
 use std::io::{ErrorKind, Read, Write};
 use std::net::{Shutdown, TcpStream};
 
-use harness::network::{Endpoint, LinkCounters, Network, NetworkError, Options};
+use network::{Endpoint, LinkCounters, Network, NetworkError, Options};
 
 use support::*;
 

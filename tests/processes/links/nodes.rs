@@ -5,9 +5,9 @@ use std::net::{SocketAddr, TcpStream};
 #[cfg(target_os = "linux")]
 use std::thread;
 
-use harness::network::{Addressing, Endpoint, Network, Options};
+use network::{Addressing, Endpoint, Network, Options};
 #[cfg(target_os = "linux")]
-use harness::network::{BypassReport, LinkProblem};
+use network::{BypassReport, LinkProblem};
 
 use super::support::*;
 

@@ -7,8 +7,8 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::thread;
 use std::time::{Duration, Instant};
 
-use harness::network::LinkPolicy;
-use harness::seed::Rng;
+use histories::seed::Rng;
+use network::LinkPolicy;
 
 use super::support::*;
 

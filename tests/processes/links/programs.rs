@@ -9,7 +9,7 @@ use std::net::{Shutdown, SocketAddr, TcpListener, TcpStream};
 use std::thread;
 use std::time::{Duration, Instant};
 
-use harness::seed::Rng;
+use histories::seed::Rng;
 use socket2::SockRef;
 
 use super::support::{LONG, patient, reset};

@@ -4,8 +4,8 @@ use std::io::{ErrorKind, Read as _, Write as _};
 use std::net::{Ipv4Addr, SocketAddr, TcpListener, TcpStream, UdpSocket};
 use std::time::Duration;
 
-use harness::network::machine::{self, Machine, Wiring};
-use harness::network::{DatagramFaults, Endpoint, LinkPolicy, LinkProblem, Network, Options, Streams};
+use network::machine::{self, Machine, Wiring};
+use network::{DatagramFaults, Endpoint, LinkPolicy, LinkProblem, Network, Options, Streams};
 use socket2::{Domain, Protocol, Socket, Type};
 
 use super::support::{expect_bytes, wait_until};

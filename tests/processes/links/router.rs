@@ -5,8 +5,8 @@ use std::os::fd::AsFd as _;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use harness::network::router::{Latency, Router};
-use harness::network::{Endpoint, Impairment, LinkPolicy, Network, Options};
+use network::router::{Latency, Router};
+use network::{Endpoint, Impairment, LinkPolicy, Network, Options};
 use nix::poll::{PollFd, PollFlags, PollTimeout, poll};
 use serde_json::{Value as Json, json};
 

@@ -5,8 +5,8 @@ use std::net::{SocketAddr, TcpListener, TcpStream};
 use std::thread;
 use std::time::{Duration, Instant};
 
-use harness::network::{DatagramFaults, Endpoint, LinkCounters, LinkPolicy, Network, Options};
-use harness::seed::Rng;
+use histories::seed::Rng;
+use network::{DatagramFaults, Endpoint, LinkCounters, LinkPolicy, Network, Options};
 use socket2::SockRef;
 
 pub use crate::ports::free_port;

@@ -3,9 +3,9 @@
 use std::io::Write;
 use std::time::Instant;
 
-use harness::history::{SentWrites, Value};
-use harness::load::WrittenValues;
-use harness::traffic::{SearchScope, TrafficLog};
+use clients::load::WrittenValues;
+use clients::traffic::{SearchScope, TrafficLog};
+use histories::history::{SentWrites, Value};
 
 use crate::links::support::*;
 

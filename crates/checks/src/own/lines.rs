@@ -50,7 +50,7 @@ impl Subject<'_, '_> {
                     .filter(|_| checker.sees_faults)
                     .map(|it| (it.began_ns, of_fault(run, it)))
                     .collect(),
-                run.failed_outputs.filter(|_| checker.sees_failed_outputs),
+                checker.sees_failed_outputs.then_some(run.failed_outputs),
             ),
             Subject::Operations(_) => (Vec::new(), None),
         };

@@ -104,21 +104,6 @@ impl Ladder {
         doubted
     }
 
-    /// Turns every violation into `unknown` because of `why`. Returns whether there was any.
-    pub fn retract_violations(&mut self, why: &str) -> bool {
-        let mut taken = false;
-        for rung in self.rungs.iter_mut().filter(|rung| rung.verdict == Verdict::Invalid) {
-            taken = true;
-            *rung = LevelResult {
-                name: rung.name,
-                verdict: Verdict::Unknown,
-                implied_by: None,
-                answer: Some(PlainResult::unknown(why)),
-            };
-        }
-        taken
-    }
-
     /// The strongest violated level, with the result that proves the violation: its own, or that of the level that
     /// implies it.
     pub fn failure(&self) -> Option<(&LevelResult, &PlainResult)> {

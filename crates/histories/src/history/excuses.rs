@@ -50,26 +50,6 @@ impl History {
         self.wipes(node).chain(self.abandonments(node)).next().is_some() || self.has_rejoined(node)
     }
 
-    /// Whether the declared disks keep what they hold, unless they are wiped.
-    #[deprecated(note = "damage concerns only its own node: ask `was_damaged`")]
-    pub fn has_sound_disks(&self) -> bool {
-        self.contract.durability == Durability::Disk && !self.lives.keys().any(|node| self.was_damaged(node))
-    }
-
-    /// Whether as many nodes as an acknowledgement promises copies may have lost their data between two times: by a wipe or a leave, or
-    /// without a sound disk by the end of a process.
-    #[deprecated(note = "it does not know which nodes hold data, and no check goes by it")]
-    #[expect(deprecated, reason = "it keeps its released meaning")]
-    pub fn may_have_lost_every_copy(&self, from_ns: u64, to_ns: u64) -> bool {
-        let has_ended = |life: &Life| life.ended_ns.is_some_and(|ns| (from_ns..=to_ns).contains(&ns));
-        let is_volatile = !self.has_sound_disks();
-        let emptied = self.lives.iter().filter(|(node, lives)| {
-            self.wipes(node).chain(self.abandonments(node)).any(|loss| loss.overlaps(from_ns, to_ns))
-                || is_volatile && lives.iter().any(has_ended)
-        });
-        emptied.count() as u64 >= self.contract.write_quorum.unwrap_or(1).max(1)
-    }
-
     /// Whether `node` was wiped before `at_ns`, and had served no client since. A member that has lost its promises is right to
     /// wait for an operator. One that had no files cannot tell a wipe from a restart, and has no such right.
     pub fn refuses_after_wipe(&self, node: &str, at_ns: u64) -> bool {

@@ -17,7 +17,6 @@ pub mod export;
 pub mod hash;
 mod impact;
 pub mod import;
-mod load_kinds;
 pub mod machine;
 mod members;
 pub mod model;
@@ -39,14 +38,12 @@ pub mod transactions;
 
 pub use event::{Number, Value, Version};
 pub use impact::{Impact, Maintenance};
-#[doc(hidden)]
-pub use load_kinds::CUSTOM_LOAD;
-pub use load_kinds::Keys;
-#[expect(deprecated, reason = "released items stay")]
-pub use load_kinds::{LoadKind, ReplicaState};
 pub use machine::Harm;
 pub use model::{
     Claim, Contract, Delivery, Durability, Entry, Fault, History, Level, Life, Logged, MAX_UNREAD_FORMS, Op,
     Outcome, Phase, Removal, Sessions, Spelling, Tie, UnmatchedLine,
 };
 pub use sent::SentWrites;
+
+/// The kind of load whose operations mean what its user says, whatever their names.
+pub const CUSTOM_LOAD: &str = "custom";

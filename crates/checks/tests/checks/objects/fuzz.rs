@@ -178,7 +178,6 @@ fn judge(text: &[u8], number: u64) -> bool {
                             assert!((1..=lines).contains(line) && !what.is_empty(), "{error}");
                         }
                         ImportError::Unrecognised { .. } => assert_eq!(format, None),
-                        ImportError::Utf16 { .. } => panic!("UTF-16 is read: {error}"),
                         ImportError::Empty { .. } => {
                             assert!(!text.iter().any(u8::is_ascii_graphic), "{error}")
                         }

@@ -157,12 +157,6 @@ pub enum ImportError {
         /// The cause.
         source: std::io::Error,
     },
-    /// Not returned, since UTF-16 is read; it remains for programs that match on it.
-    #[error("{}: the file is UTF-16: expected UTF-8", path.display())]
-    Utf16 {
-        /// The file.
-        path: PathBuf,
-    },
     /// The format is unknown.
     #[error(
         "{}: the format is not recognised: expected JSON objects, EDN maps (`{{:process 0, :type :invoke, …}}`) or lines of Jepsen's history.txt or log; --format forces one",
@@ -234,14 +228,6 @@ fn open(path: &Path) -> Result<File, ImportError> {
 
 /// Detects the format of a file, and whether it was written by our own recorder: JSON lines that begin with an event
 /// of the harness.
-///
-/// # Errors
-/// [`ImportError::Io`].
-pub fn sniff_file(path: &Path) -> Result<(Option<Format>, bool), ImportError> {
-    sniff(open(path)?, path)
-}
-
-/// As [`sniff_file`], for any input; `path` is only for messages.
 ///
 /// # Errors
 /// [`ImportError::Io`].

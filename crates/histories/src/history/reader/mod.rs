@@ -45,9 +45,6 @@ pub fn read_from(source: impl BufRead, name: &Path) -> Result<History, ReadError
     read_observed_from(source, name).map(|(history, _)| history)
 }
 
-/// A history, and what its faults did to the machines of its nodes.
-pub type WithMachines = (History, Vec<MachineEvidence>);
-
 /// All that the harness has recorded and a [`History`] has no place for.
 #[derive(Clone, Debug, Default)]
 #[non_exhaustive]
@@ -84,16 +81,6 @@ pub struct Observed {
     /// The indices of the operations that are marked as a [`REFUSAL`].
     #[doc(hidden)]
     pub refusals: BTreeSet<u64>,
-}
-
-/// As [`read`], with what faults did to machines.
-pub fn read_with_machines(path: &Path) -> Result<WithMachines, ReadError> {
-    read_observed(path).map(|(history, observed)| (history, observed.machines))
-}
-
-/// As [`read_from`], with that evidence.
-pub fn read_with_machines_from(source: impl BufRead, name: &Path) -> Result<WithMachines, ReadError> {
-    read_observed_from(source, name).map(|(history, observed)| (history, observed.machines))
 }
 
 /// As [`read`], with all else that the harness has observed.

@@ -1,0 +1,285 @@
+//! Runs one unit: one run of the harness, as a separate process.
+
+use std::ffi::OsStr;
+use std::fs::{self, File};
+use std::io;
+use std::path::{Path, PathBuf};
+use std::process::Command;
+use std::time::Duration;
+
+use super::layout;
+use super::outputs::names::EARLIER;
+use super::prepare::own_settings;
+use super::record::UnitId;
+use super::rubric::{Rubric, RubricItem};
+use config::{Problems, built_in};
+use histories::seed::Rng;
+use reports::results::Results;
+use runner::host::{HostWatch, MachineState};
+pub use runner::process::RunEnd;
+use runner::{Stop, own_network, process};
+use workload::{OWN_FILE, title};
+
+/// Maximum length of the harness's error output that is kept, in characters.
+const WORDS: usize = 2_000;
+
+#[derive(Clone, Copy, Debug)]
+pub struct Unit<'a> {
+    pub rubric: &'a Rubric,
+    pub item: &'a RubricItem,
+    /// The number of the repeat, from 1.
+    pub repeat: u32,
+    /// The command that starts a node of the submission.
+    pub node: &'a str,
+    /// The submission's folder, which is copied for each node of each run.
+    pub folder: &'a Path,
+    /// Isolation of nodes, as for `--isolation`.
+    pub isolation: &'a str,
+    /// Folders that are hidden from nodes, if the system supports it: those of the class.
+    pub hidden: &'a [PathBuf],
+    /// Whether the run has its own network, so that all ports are free.
+    pub own_network: bool,
+}
+
+impl Unit<'_> {
+    /// The run's seed; equal for all submissions.
+    pub fn seed(&self) -> u64 {
+        let label = format!("grade {} {}", self.item.name, self.repeat);
+        // The range supported by `--seed`.
+        Rng::new(self.rubric.seed, &label).bits() % 1_000_000_000
+    }
+
+    /// The arguments after `run WORKLOAD`, with those settings for which `keep` is true.
+    fn arguments(&self, keep: impl Fn(&str) -> bool) -> Vec<String> {
+        let sets = self.rubric.submission.limits.iter().chain(&self.item.set).filter(|set| keep(set));
+        let node = self.rubric.submission.compose.is_none().then(|| ("--node", self.node.to_owned()));
+        let flags = node
+            .into_iter()
+            .chain([("--seed", self.seed().to_string())])
+            .chain(sets.map(|set| ("--set", set.clone())))
+            .chain(
+                layout::variables(&self.rubric.submission, self.item).into_iter().map(|var| ("--var", var)),
+            );
+        flags.flat_map(|(flag, value)| [flag.to_owned(), value]).collect()
+    }
+
+    /// Shell commands that repeat the run in the folder of a student's program. They name no file of this machine, and
+    /// carry the workload with them unless it is built in. Limits need Linux, so they are only set `with_limits`.
+    ///
+    /// # Errors
+    /// The workload or its protocol cannot be read.
+    pub fn rerun(&self, with_limits: bool) -> Result<String, Problems> {
+        let mut lines = Vec::from_iter(self.rubric.submission.build.clone());
+        let names = self
+            .item
+            .checker_files
+            .iter()
+            .chain(&self.item.proto_files)
+            .filter_map(|file| file.file_name()?.to_str());
+        lines.extend(names.map(|name| {
+            format!("# This needs your instructor's {}.", shell_words::quote(name).escape_debug())
+        }));
+        let text_of = |path: &Path| config::read(path).map(|(source, _)| source.text);
+        let mut write = |text: String, ending: &str| {
+            let file = format!("graded-{}{ending}", title::file_name(&self.item.name));
+            let text: Vec<&str> = text.lines().collect();
+            lines.push(format!(
+                "cat > {} <<'END_OF_FILE'\n{}\nEND_OF_FILE",
+                shell_words::quote(&file),
+                text.join("\n")
+            ));
+            file
+        };
+        let text = text_of(&self.item.workload)?;
+        let workload = match built_in::workloads().find(|(_, shipped)| *shipped == text) {
+            Some((name, _)) => name.to_owned(),
+            None => write(text, ".toml"),
+        };
+        let protocol = self.item.protocol.as_deref().map(text_of).transpose()?;
+        let protocol = protocol.map(|text| write(text, ".protocol.toml"));
+        let keep = |set: &str| {
+            (with_limits
+                || !self.item.tables.iter().any(|table| set.starts_with(&format!("{table}.limits."))))
+                && (protocol.is_none() || !set.starts_with("client.protocol="))
+        };
+        let mut words = vec!["harness".to_owned(), "run".to_owned(), workload];
+        words.extend(self.arguments(keep).iter().map(|word| word.replace(OWN_FILE, "./")));
+        words.extend(protocol.into_iter().flat_map(|file| ["--protocol".to_owned(), file]));
+        lines.push(match &self.rubric.submission.compose {
+            Some(compose) => {
+                words.extend(["--compose", compose.file.as_deref().unwrap_or(".")].map(str::to_owned));
+                shell_words::join(words)
+            }
+            // As in the grading, each node starts in a copy of the folder.
+            None => {
+                self.item.tables.iter().fold(shell_words::join(words), |line, table| {
+                    format!("{line} --set {table}.copy=\"$PWD\"")
+                })
+            }
+        });
+        Ok(secrets::mask(&lines.join("\n")).into_owned())
+    }
+}
+
+/// The outcome of a run.
+#[derive(Clone, Debug)]
+pub struct RunOutcome {
+    pub end: RunEnd,
+    /// Its results, if any.
+    pub results: Option<Results>,
+    /// Its error output, truncated.
+    pub said: String,
+    /// The state of the machine during the run.
+    pub machine: MachineState,
+    /// CPU time of the run and its descendants, seconds.
+    pub own_cpu_s: f64,
+    pub took: Duration,
+}
+
+/// Runs the unit, with results in `folder`, where an earlier attempt is set aside; `stop` tells whether to interrupt it.
+///
+/// # Errors
+/// The process cannot be started or its output not stored: a failure of the harness.
+pub fn run(
+    unit: &Unit<'_>,
+    harness: &Path,
+    folder: &Path,
+    watch: &HostWatch,
+    stop: Stop<'_>,
+) -> io::Result<RunOutcome> {
+    set_aside(folder)?;
+    fs::create_dir_all(folder)?;
+    let (out, err) = (folder.join("run.json"), folder.join("run.log"));
+    let mut command = Command::new(harness);
+    command.arg("run").arg(&unit.item.workload).args(unit.arguments(|_| true)).args([
+        "--json",
+        "--quiet",
+        "--isolation",
+        unit.isolation,
+    ]);
+    for setting in own_settings(&unit.rubric.submission, unit.item, unit.folder) {
+        command.arg("--set").arg(setting);
+    }
+    for table in &unit.item.tables {
+        for (name, value) in &unit.rubric.submission.env {
+            command
+                .arg("--set")
+                .arg(format!("{table}.env.{name}={}", toml::Value::from(secrets::conceal(name, value))));
+        }
+    }
+    if !unit.item.set.iter().any(|set| set.starts_with("settle.at-most")) {
+        // The run must end before its time limit, as there is no verdict otherwise.
+        command.arg("--set").arg(format!("settle.at-most={}s", unit.item.timeout.as_secs() / 3));
+    }
+    command.args(unit.hidden.iter().flat_map(|folder| [OsStr::new("--hide"), folder.as_os_str()]));
+    command.arg("--results");
+    super::child::clean_environment(&mut command);
+    command.envs(secrets::for_child());
+    command.arg(folder.join("results"));
+    command.stdout(File::create(&out)?).stderr(File::create(&err)?);
+    if unit.own_network {
+        own_network::enter(&mut command);
+    }
+    let period = watch.begin();
+    let ended = process::run(&mut command, Some(unit.item.timeout), stop);
+    let machine = period.end();
+    let process::Ended { end, cpu_s: own_cpu_s, took, .. } = ended?;
+    // Read from its standard output, not from its folder, which nodes may have modified.
+    let results = fs::read(&out).ok().and_then(|text| serde_json::from_slice(&text).ok());
+    Ok(RunOutcome { end, results, said: read_words(&err), machine, own_cpu_s, took })
+}
+
+/// The name of the folder of a unit's last attempt. Those of earlier attempts continue with [`EARLIER`] and a number.
+pub fn folder_name(unit: &UnitId) -> String {
+    format!("{}-{}", title::file_name(&unit.item), unit.repeat)
+}
+
+/// Renames the folder of an earlier attempt, which a student may ask to see.
+fn set_aside(folder: &Path) -> io::Result<()> {
+    if folder.symlink_metadata().is_err() {
+        return Ok(());
+    }
+    // An attempt that was interrupted still has them.
+    run_folder(folder).map_or(Ok(()), |run| remove_copies(&run))?;
+    let mut prefix = folder.as_os_str().to_owned();
+    prefix.push(EARLIER);
+    fs::rename(folder, super::tree::numbered(&prefix))
+}
+
+fn read_words(path: &Path) -> String {
+    let bytes = fs::read(path).unwrap_or_default();
+    let text = String::from_utf8_lossy(&bytes);
+    reports::style::one_line(&reports::style::clean(text.trim()), WORDS)
+}
+
+/// Removes the copies of the submission in which nodes ran, but not their logs.
+pub fn remove_copies(run: &Path) -> io::Result<()> {
+    let Ok(entries) = fs::read_dir(run.join("nodes")) else { return Ok(()) };
+    for entry in entries {
+        let path = entry?.path();
+        if path.is_dir() && !path.is_symlink() {
+            super::tree::remove(&path)?;
+        }
+    }
+    Ok(())
+}
+
+/// The run's own folder: the only one in its results folder, ignoring links.
+pub fn run_folder(folder: &Path) -> Option<PathBuf> {
+    let inside = |folder: &Path| {
+        let entries = fs::read_dir(folder).into_iter().flatten().flatten().map(|entry| entry.path());
+        entries.filter(|path| path.is_dir() && !path.is_symlink()).max()
+    };
+    inside(&inside(&folder.join("results"))?)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_students_command_names_no_file_of_the_grader() {
+        let folder = tempfile::tempdir().unwrap();
+        let shipped = built_in::text("lab2/outage").unwrap();
+        let own = shipped.replace("\"lab2\"", "\"talk.toml\"");
+        let protocol = built_in::text("protocols/lab2").unwrap();
+        let rubric = "name = \"Lab\"\n[submission]\nnode = \"python3 {{ dir }}/node.py\"\nbuild = \"make all\"\n\
+            [[item]]\nworkload = \"copy.toml\"\nchecks = { lww = 1 }\n\
+            [[item]]\nworkload = \"own.toml\"\nchecks = { lww = 1 }\n";
+        for (file, text) in [("copy", shipped), ("own", own.as_str()), ("talk", protocol), ("rubric", rubric)]
+        {
+            fs::write(folder.path().join(format!("{file}.toml")), text).unwrap();
+        }
+        let rubric =
+            crate::parse::read(&folder.path().join("rubric.toml")).unwrap_or_else(|error| panic!("{error}"));
+        let node = crate::prepare::node_command(&rubric.submission);
+        let unit = |item: usize| Unit {
+            rubric: &rubric,
+            item: &rubric.items[item],
+            repeat: 1,
+            node: &node,
+            folder: folder.path(),
+            isolation: "full",
+            hidden: &[],
+            own_network: false,
+        };
+        let flags = |item| format!("--node 'python3 ./node.py' --seed {}", unit(item).seed());
+        let copy = "--set cluster.copy=\"$PWD\"";
+        assert_eq!(
+            unit(0).rerun(false).unwrap(),
+            format!("make all\nharness run lab2/outage {} {copy}", flags(0))
+        );
+        assert!(unit(0).rerun(true).unwrap().contains("cluster.limits.memory=4GiB"));
+        let expected = format!(
+            "make all\ncat > graded-own.toml <<'END_OF_FILE'\n{own}END_OF_FILE\n\
+             cat > graded-own.protocol.toml <<'END_OF_FILE'\n{protocol}END_OF_FILE\n\
+             harness run graded-own.toml {} --protocol graded-own.protocol.toml {copy}",
+            flags(1)
+        );
+        assert_eq!(unit(1).rerun(false).unwrap(), expected);
+        for file in ["talk.toml", "own.toml"] {
+            fs::remove_file(folder.path().join(file)).unwrap();
+            assert!(unit(1).rerun(false).unwrap_err().to_string().contains(file));
+        }
+    }
+}

@@ -1,0 +1,142 @@
+//! Nodes that the harness starts on this machine, and joins by its links.
+
+use std::net::SocketAddr;
+use std::sync::mpsc::Sender;
+use std::sync::{Arc, OnceLock};
+
+use super::interface::Backend;
+use crate::prepare::plan::{NodePlan, SHARED_HOST, Site};
+use clients::client::{Address, NodeRoute};
+use cluster::ports::{self, PortBlock};
+use cluster::{Cluster, ClusterError, Launch, NodeEvent, NodeSpec, Tracing};
+use histories::history::nemesis::{DatagramTotals, LinkTotals};
+use network::{LinkPolicy, Network};
+use tracer::{Traced, Tracer, Untouched};
+use workload::Workload;
+
+/// What lets the harness create a network for each node, where that is commonly forbidden.
+const HOW_TO_ALLOW_NETWORKS: &str = if cfg!(target_os = "linux") {
+    "On Ubuntu 24.04 and on GitHub's runners, allow it with `sudo sysctl kernel.apparmor_restrict_unprivileged_userns=0`. In \
+     Docker, start the container with `--security-opt seccomp=unconfined --security-opt apparmor=unconfined`. See docs/guides/ci.md"
+} else {
+    "Only Linux has network namespaces"
+};
+
+/// The first port of each node.
+pub(super) fn reserve(workload: &Workload, has_networks: bool) -> Result<PortBlock, String> {
+    let (cluster, layout, count) = (&workload.cluster, workload.layout(), workload.roster.len());
+    if has_networks {
+        return Ok(PortBlock::unshared((0..count).map(|place| layout.own_port(place)).collect()));
+    }
+    let why = if workload.containers().next().is_some() {
+        "images need namespaces for each node, which are"
+    } else if !workload.groups.is_empty() || layout.of_nodes().any(|spec| !spec.fixed_ports.is_empty()) {
+        "groups, and ports that are numbers, need a network for each node, which is"
+    } else if cluster.has_packets || layout.of_nodes().any(|spec| spec.asked_ports.is_some()) {
+        "TCP as packets, and find-port, need a network for each node, which is"
+    } else if cluster.same_port || !cluster.own_ports.is_empty() {
+        "same-port and a list of ports need a network for each node, which is"
+    } else {
+        let offsets: Vec<u16> = cluster.ports.iter().map(|(_, offset)| *offset).collect();
+        let count = u16::try_from(count).unwrap_or(u16::MAX);
+        return ports::allocate_with(count, cluster.port, &offsets).map_err(|error| error.to_string());
+    };
+    Err(format!("{why} not supported here. {HOW_TO_ALLOW_NETWORKS}"))
+}
+
+pub(super) struct Local {
+    /// Each with its first port.
+    nodes: Vec<(String, u16)>,
+    network: Arc<Network>,
+    /// All nodes are traced alike, so that is tried once.
+    can_trace: OnceLock<Result<(), String>>,
+}
+
+impl Local {
+    pub fn new(nodes: Vec<(String, u16)>, network: Arc<Network>) -> Self {
+        Self { nodes, network, can_trace: OnceLock::new() }
+    }
+}
+
+impl Backend for Local {
+    fn sites(&self) -> Vec<Site> {
+        let host = |id| self.network.machine(id).map_or(SHARED_HOST, |machine| machine.address);
+        self.nodes.iter().map(|(id, port)| Site::new(host(id), *port)).collect()
+    }
+
+    fn address(&self, from: &str, to: &str, port: u16) -> Result<(String, u16), String> {
+        let link = self.network.address(from, to, port).map_err(|error| error.to_string())?;
+        Ok((link.ip().to_string(), link.port()))
+    }
+
+    fn route(&self, node: &str, port: u16) -> NodeRoute {
+        match self.network.machine(node) {
+            Some(machine) => NodeRoute::Net(Address::inside(machine, port)),
+            None => SocketAddr::from((SHARED_HOST, port)).into(),
+        }
+    }
+
+    fn launch(
+        &self,
+        launch: Launch,
+        specs: Vec<NodeSpec>,
+        _: &[NodePlan],
+        events: Sender<NodeEvent>,
+    ) -> Result<Cluster, ClusterError> {
+        Cluster::launch(launch, specs, events)
+    }
+
+    fn is_listening(&self, node: &str, any_port: bool) -> bool {
+        if any_port { self.network.is_open(node) } else { self.network.is_serving(node) }.unwrap_or(false)
+    }
+
+    fn trace(
+        &self,
+        node: &NodePlan,
+        spec: &mut NodeSpec,
+        traced: Traced,
+    ) -> Result<Arc<dyn Tracing>, String> {
+        self.can_trace.get_or_init(|| tracer::probe(traced).map_err(|why| why.to_string())).clone()?;
+        let mut foreign = Untouched::from(node.process.confinement.foreign_places());
+        for mount in &node.process.mounts {
+            if mount.is_on_disk() { &mut foreign.except } else { &mut foreign.folders }
+                .push(mount.volume.place.clone());
+        }
+        let tracer = Arc::new(Tracer::start(&spec.id, traced, foreign).map_err(|error| error.to_string())?);
+        tracer.set_file_system(node.file_system);
+        spec.tracer = Some((Arc::clone(&tracer), traced));
+        Ok(tracer)
+    }
+
+    fn set_link(&self, from: &str, to: &str, policy: LinkPolicy) -> Result<(), String> {
+        self.network.set(from, to, policy).map_err(|error| error.to_string())
+    }
+
+    fn retransmitted(&self, from: &str, to: &str) -> u64 {
+        self.network.counters(from, to).unwrap_or_default().retransmitted_segments
+    }
+
+    fn link_totals(&self, from: &str, to: &str) -> LinkTotals {
+        let counters = self.network.counters(from, to).unwrap_or_default();
+        LinkTotals {
+            delivered_bytes: counters.bytes,
+            held_bytes: counters.held_bytes,
+            held_connections: counters.held_connections,
+            lost_connects: counters.lost_connects,
+            delayed_bytes: counters.delayed_bytes + counters.throttled_bytes,
+            reset_connections: counters.reset_connections,
+            bypasses: 0,
+            datagrams: DatagramTotals {
+                delivered: counters.datagrams,
+                cut: counters.cut_datagrams,
+                delayed: counters.delayed_datagrams
+                    + counters.throttled_datagrams
+                    + counters.overflowed_datagrams,
+                dropped: counters.dropped_datagrams,
+                duplicated: counters.duplicated_datagrams,
+                reordered: counters.reordered_datagrams,
+                corrupted: counters.corrupted_datagrams,
+            },
+        }
+    }
+}

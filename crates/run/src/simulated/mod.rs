@@ -1,0 +1,78 @@
+//! A run in simulated time. Its phases with processes take place in a second harness, which the [`simulator`] runs together with
+//! the links, the clients and the nodes. This process judges what they leave.
+
+mod record;
+pub mod replay;
+mod session;
+
+use std::fs;
+use std::io;
+use std::path::Path;
+use std::time::{Duration, SystemTime};
+
+use nix::time::ClockId;
+
+use self::record::Record;
+use self::session::Session;
+use crate::finish::outcome::Outcome;
+use crate::folder::Folder;
+use crate::options::Options;
+use crate::phases;
+use simulator::Ending;
+use workload::{Overrides, Workload};
+
+/// In this file the second harness hands over its outcome, and when its history began by the simulated clock.
+const HANDOVER: &str = "outcome.json";
+
+/// The part of the second harness. Relative paths of the workload in `folder` refer to `file`.
+pub fn perform_inside(folder: &Path, file: &Path, options: &Options) -> io::Result<()> {
+    let folder = Folder::at(folder.to_owned());
+    let workload = Workload::parse(&fs::read_to_string(folder.workload())?, file, &Overrides::default());
+    let workload = workload.map_err(|errors| io::Error::other(errors.render(false)))?;
+    let began = Duration::from(ClockId::CLOCK_MONOTONIC.now()?).as_nanos();
+    let outcome = phases::perform((&workload, options, &folder), None)?;
+    fs::write(folder.root().join(HANDOVER), serde_json::to_vec(&(began, outcome))?)
+}
+
+pub(crate) fn perform(
+    (workload, options, folder): (&Workload, &Options, &Folder),
+    order: u64,
+) -> io::Result<Outcome> {
+    let (mut record, started) = (Record::new(workload, order)?, SystemTime::now());
+    let job = record.job(folder.root());
+    let report = Session::start(&job)?.report(options);
+    for entry in fs::read_dir(folder.nodes())?.flatten() {
+        if entry.path().extension().is_some_and(|it| it == "host") {
+            cluster::sandbox::tidy(&entry.path());
+        }
+    }
+    // A simulation may end before it has made one.
+    fs::File::options().create(true).append(true).open(folder.history())?;
+    let void = |why| Ok(Outcome { void: Some(why), ..Outcome::default() });
+    let mut report = match report {
+        Ok(Some(report)) => report,
+        Ok(None) => return Ok(Outcome::default()),
+        Err(why) => return void(why),
+    };
+    if let Ending::Refused(why) = &report.ending {
+        return void(format!("the simulation was ended: {why}. Run it without --simulate"));
+    }
+    let (handover, output) = (folder.root().join(HANDOVER), folder.root().join(simulator::OUTPUT));
+    let Ok(text) = fs::read_to_string(&handover) else {
+        return void(format!("the harness failed inside the simulation; {} may say why", output.display()));
+    };
+    let in_json = |path: &Path| serde_json::json!(path.display().to_string()).to_string();
+    let [inside, outside] = [&job.place, folder.root()].map(in_json);
+    let (began, mut outcome): (u64, Outcome) =
+        serde_json::from_str(&text.replace(&inside[1..inside.len() - 1], &outside[1..outside.len() - 1]))?;
+    fs::remove_file(handover).and_then(|()| fs::remove_file(output))?;
+    if workload.layout().of_nodes().any(|spec| spec.limits.memory.is_some()) {
+        let what = "computation takes no simulated time, so the limit on memory does not see what is freed before a node next waits";
+        outcome.notes.push(what.to_owned());
+    }
+    // They run outside the simulation, but the stored verdict is theirs.
+    let checkers = workload.checkers.iter().flat_map(|it| it.command.iter().map(|word| it.dir.join(word)));
+    report.inputs.extend(checkers.map(|path| path.display().to_string()));
+    record.complete((began, started), &report, folder);
+    record.write(folder.root()).map(|()| outcome)
+}

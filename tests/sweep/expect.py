@@ -39,7 +39,9 @@ def classify(plan: Plan, unknown_outcomes: int) -> Store:
     withheld = [int(lines[-1]) for path in notes.glob("*.struck") if (lines := path.read_text().split())]
     # No client may ever come to a node other than the leader.
     is_routed = plan.has("to-leader untold-leader") and plan.has("all-to-leader election-at-heal read-only txn queue lock unique-ids")
-    if is_routed and plan.nodes[0] not in plan.store["flawed"]:
+    # A load of ids has only changes, which a standby refuses anyway.
+    is_referred = plan.has("referrals") and plan.has("unique-ids") and plan.has("refuses")
+    if (is_routed or is_referred) and plan.nodes[0] not in plan.store["flawed"]:
         return Store.ALLOWED if withheld else Store.UNSTRUCK
     # These last for good, so a final read would have met them. Ids cannot be read.
     if plan.has("hangs refuses exits") and (notes / "on").exists() and not plan.has("unique-ids"):

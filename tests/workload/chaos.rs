@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 
 use workload::fault::ScheduledFault;
+use workload::{Overrides, Workload};
 
 fn drawn(more: &str) -> Vec<ScheduledFault> {
     let base = super::BASE.replace(r#""C"]"#, r#""C", "D", "E"]"#).replace("\"10s\"", "\"10m\"");
@@ -49,4 +50,17 @@ fn no_single_process_is_killed_of_a_node_that_is_asked_through_its_input() {
         "include = 'broadcast/quiet'\nfault = [{ at = '1s', kill = { node = 'all', process = 'chat' } }]";
     let errors = super::parse(text).unwrap_err().lines();
     assert!(errors.contains("a kill of one process needs nodes that clients reach at a port"), "{errors}");
+}
+
+/// A run without one of its kinds is not valid.
+#[test]
+fn each_built_in_workload_has_room_for_all_its_kinds() {
+    let with_chaos = config::built_in::workloads().filter(|(_, text)| text.contains("\n[chaos]"));
+    let names = Vec::from_iter(with_chaos.map(|(name, _)| name));
+    assert!(names.len() >= 7, "{names:?}");
+    for (name, seed) in names.iter().flat_map(|name| (1..=40).map(move |seed| (name, seed))) {
+        let overrides = Overrides { seed: Some(seed), ..Overrides::default() };
+        let workload = Workload::load(&config::built_in::path(name), &overrides).unwrap();
+        assert!(!workload.warnings.iter().any(|it| it.contains("no room")), "{name}, seed {seed}");
+    }
 }

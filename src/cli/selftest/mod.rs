@@ -219,7 +219,9 @@ fn run_one(
         .args(["--seed", &seed.to_string(), "--json", "--quiet", "--results"])
         .arg(args.results.join(bug_name(case)))
         .args(args.isolation.all_flags())
-        .args(args.time.flag());
+        .args(args.time.flag())
+        // Nodes draw their timeouts from the clock, so in simulated time only seed and date together decide a run.
+        .env("HARNESS_DATE", "2027-01-15T08:16:40Z");
     let mut said = Vec::new();
     let (ended, printed) = process::output(&mut command, stop, |line| said.push(line.to_owned()))
         .map_err(|error| error.to_string())?;

@@ -117,3 +117,25 @@ fn a_students_folder_has_neither_the_rubrics_variables_nor_its_hidden_items() {
         );
     }
 }
+
+#[test]
+fn a_finding_of_crash_has_none_and_its_script_asks_for_them() {
+    let lab = Lab::new("secrets");
+    let check = "echo $DB_PASSWORD token=Check-4711made; grep -q -e old -e new f";
+    let mut command = lab.command();
+    command.args(["crash", "--setup", "echo old > f", "--check", check, "--out", "found", "--fail-fast"]);
+    command.args(["--run", "echo $DB_PASSWORD; true --password flag-4711made; echo new > f"]);
+    let output = command.env("DB_PASSWORD", "env-4711made").output().unwrap();
+    assert_eq!(output.status.code(), Some(1), "{output:?}");
+    has_none(&lab.dir.path().join("found"), &output);
+    let repeat = |variables: &[(&str, &str)]| {
+        let mut shell = std::process::Command::new("sh");
+        shell
+            .arg(lab.dir.path().join("found/check-fails/repeat.sh"))
+            .envs(variables.iter().copied())
+            .output()
+            .unwrap()
+    };
+    assert!(String::from_utf8_lossy(&repeat(&[]).stderr).contains("TOKEN"));
+    assert!(String::from_utf8_lossy(&repeat(&[("TOKEN", "again")]).stdout).contains("token=again"));
+}

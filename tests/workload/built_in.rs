@@ -224,3 +224,11 @@ fn the_version_names_the_commit() {
     let version = run(root, "--version").1;
     assert!(regex::Regex::new(&expected).unwrap().is_match(&version), "{version}");
 }
+
+/// Its mark could not be looked up, as the file is nowhere on the disk.
+#[test]
+fn none_has_what_looks_like_a_secret() {
+    for (name, text) in config::built_in::workloads().chain(config::built_in::within("parts/")) {
+        assert_eq!(secrets::mask(text), text, "{name}");
+    }
+}

@@ -35,7 +35,9 @@ static PLACES: LazyLock<Regex> = LazyLock::new(|| {
         // A mark is no credential, though it reads like one.
         r"\[secret:[^\]\s]*\]".to_owned(),
         format!(r#"(?<name>{name})\\?["']?(?<sign>[ \t]*[=:][ \t]*|[ \t]+)(?:Bearer |Basic )?(?:{value})"#),
-        r#"://[^/ \t\r\n:@"']*:([^/ \t\r\n@"']+)@"#.to_owned(),
+        r#"://[^/ \t\r\n:@"']*:([^/ \t\r\n"',]+)@"#.to_owned(),
+        r"://([A-Za-z0-9_-]{16,})@".to_owned(),
+        r"<(?i-u:password|secret)>([^<\s]+)</".to_owned(),
         r"Bearer ([A-Za-z0-9._~+/=-]{8,})".to_owned(),
     ];
     // As above.
@@ -49,13 +51,19 @@ pub fn is_distinctive(value: &str) -> bool {
     has_letter && (value.len() >= 12 || value.len() >= 6 && !is_word)
 }
 
-/// Whether a value is a number, a short word or a path, such as the `2` of `WRITE_QUORUM`.
+static ADDRESSES_OR_VERSION: LazyLock<Regex> = LazyLock::new(|| {
+    // As above.
+    Regex::new(r"(?-u)^(?:(?:(?:[a-z]+://)?[a-z0-9.-]+:\d+,?)+|v?\d+(?:\.\d+)+[a-z0-9.-]*)$").unwrap()
+});
+
+/// Whether a value is a number, a short word, a path, a list of addresses or a version, such as the `2` of `WRITE_QUORUM`.
 pub fn is_setting(value: &str) -> bool {
     value.len() < 8
         || value.starts_with(['/', '.'])
         || !value.chars().any(char::is_alphabetic)
         || value.len() <= 24
             && value.bytes().all(|byte| byte.is_ascii_lowercase() || b"-_., ".contains(&byte))
+        || value.contains([':', '.']) && ADDRESSES_OR_VERSION.is_match(value)
 }
 
 /// Whether `value`, under this name, is a credential.
@@ -65,10 +73,12 @@ pub fn is_credential(name: &str, value: &str) -> bool {
     let is_switch = ["", "true", "false", "yes", "no", "on", "off", "null", "none", "0", "1"]
         .iter()
         .any(|it| value.eq_ignore_ascii_case(it));
+    // Such as the hint for a violation named `stale-token`.
+    let is_sentence = value.contains(' ') && value.ends_with('.');
     !stands_for_another
         && !is_switch
         && (HINTS.is_match(name) || name.to_ascii_lowercase().contains("licen"))
-        && (CERTAIN_NAME.is_match(name) || POSSIBLE_NAME.is_match(name) && !is_setting(value))
+        && (CERTAIN_NAME.is_match(name) || POSSIBLE_NAME.is_match(name) && !is_setting(value) && !is_sentence)
 }
 
 /// Whether `value` is as random as a key that a program has made, whatever its name.
@@ -94,12 +104,13 @@ pub fn credentials(text: &str) -> Vec<(&str, Range<usize>)> {
             || word.starts_with('-')
             || is_quoted
             || ["requirepass", "masterauth"].contains(&word);
+        let is_verb = word == "pass" && sign == ": " && !is_quoted && !is_distinctive(value.as_str());
         let is_login = word == "AUTH" && sign.trim().is_empty();
         if is_login {
             place.end = text[place.start..].find(['"', '\n']).map_or(text.len(), |end| place.start + end);
         }
         let is_found = is_login && !text[place.clone()].starts_with(MARK)
-            || is_given && is_credential(word, value.as_str());
+            || is_given && !is_verb && is_credential(word, value.as_str());
         from = if is_found { place.end } else { name.map_or(place.end, |it| it.end()) };
         all.extend(is_found.then_some((word.trim_start_matches('-'), place)));
     }

@@ -51,9 +51,14 @@ static KNOWN: LazyLock<RwLock<Known>> = LazyLock::new(|| {
         match name.strip_prefix(VARIABLE) {
             Some(name) => known.add(name, &value, None),
             None if is_credential(&name, &value) || find::is_random(&value) => known.add(&name, &value, None),
-            None => find::credentials(&value)
-                .into_iter()
-                .for_each(|(word, place)| known.add(word, &value[place], None)),
+            None => {
+                let placed = find::credentials(&value).into_iter().map(|(word, place)| (word, &value[place]));
+                // The address of a webhook is its credential.
+                let of_url = value.split('/').filter(|part| value.contains("://") && find::is_random(part));
+                placed
+                    .chain(of_url.map(|part| (&*name, part)))
+                    .for_each(|(name, it)| known.add(name, it, None));
+            }
         }
     }
     known.index();
@@ -146,21 +151,31 @@ pub fn learn_text(text: &str) {
     find::credentials(text).into_iter().for_each(|(name, place)| learn(name, &text[place]));
 }
 
-/// Learns the credentials in `text`, the content of `file`. In a file of variables, that is each value that is no setting.
+/// Learns the value that another program has read for `name`, if a secret has that name. Escapes may have changed it.
+pub fn learn_as_read(name: &str, value: &str) {
+    if !is_setting(value) && known().secrets.iter().any(|secret| secret.name.eq_ignore_ascii_case(name)) {
+        learn(name, value);
+    }
+}
+
+/// The lines `NAME=VALUE` of `text` that have a credential. In a file of variables, that is each value that is no setting.
+fn assigned(text: &str, is_of_variables: bool) -> impl Iterator<Item = (&str, &str)> {
+    text.lines().map(str::trim).filter(|line| !line.starts_with('#')).filter_map(move |line| {
+        let (name, value) = line.trim_start_matches("export ").split_once('=')?;
+        let (name, value) = (name.trim(), value.split(" #").next()?.trim().trim_matches(['"', '\'']));
+        let is_name = name.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"_.-".contains(&byte));
+        (is_name && is_credential(name, value) || is_of_variables && !is_setting(value))
+            .then_some((name, value))
+    })
+}
+
+/// Learns the credentials in `text`, the content of `file`.
 pub fn learn_file(file: &Path, text: &str) {
     let file = std::path::absolute(file).ok();
     let is_of_variables = file.iter().all(|it| {
         it.extension().is_none_or(|end| !["toml", "json", "yml", "yaml"].iter().any(|it| end == *it))
     });
-    let variables = text.lines().filter(|_| is_of_variables).filter_map(|line| {
-        let (name, value) = line
-            .trim()
-            .trim_start_matches("export ")
-            .split_once('=')
-            .filter(|_| !line.trim().starts_with('#'))?;
-        let (name, value) = (name.trim(), value.split(" #").next()?.trim().trim_matches(['"', '\'']));
-        (is_credential(name, value) || !is_setting(value)).then_some((name, value))
-    });
+    let variables = assigned(text, is_of_variables);
     let found = find::credentials(text).into_iter().map(|(name, place)| (name, &text[place]));
     let all: Vec<(&str, &str)> = variables.chain(found).collect();
     if !all.is_empty() {
@@ -300,6 +315,9 @@ pub fn conceal(name: &str, value: &str) -> String {
 
 /// Learns what is a credential of the value of the key `name`.
 pub fn learn_value(name: &str, value: &str) {
+    if name.ends_with(".env") {
+        assigned(value, true).for_each(|(name, value)| learn(name, value));
+    }
     if is_credential(name, value) { learn(name, value) } else { learn_text(value) }
 }
 

@@ -10,6 +10,9 @@ fn a_credential_is_masked_by_its_place() {
         (r#""{\"secret\":\"abc\"}""#, r#""{\"secret\":\"[secret]\"}""#),
         ("GET /k?token=9fJ2kq1x&key=k1", "GET /k?token=[secret]&key=k1"),
         ("postgres://ann:p%40ss@db:5432/x", "postgres://ann:[secret]@db:5432/x"),
+        ("postgres://ann:p@ss@db/x", "postgres://ann:[secret]@db/x"),
+        ("https://made_up_0123456789@git/x", "https://[secret]@git/x"),
+        ("<password>x7</password>", "<password>[secret]</password>"),
         ("Authorization: Bearer abc.def", "Authorization: Bearer [secret]"),
         ("*2 $4 AUTH $7 hunter2", "*2 $4 AUTH [secret]"),
         ("CREATE USER ann PASSWORD 'x y'", "CREATE USER ann PASSWORD '[secret]'"),
@@ -24,11 +27,22 @@ fn settings_data_and_sentences_stay() {
     for text in [
         "WRITE_QUORUM=2 PWD=/home/ann AUTH_METHOD=trust use_password=true",
         r#"{"key":"k900000001","token":1700000000123,"routing_key":"k3","bypass":7}"#,
+        r#"stale-token = "Compare the numbers before each write.""#,
+        "If the other rules pass: vote once in a term",
         "password authentication failed for http://ann@db:5432/",
         "kv --auth trust --password {{ word }} --secret \"$SECRET\" --password-file /run/x",
     ] {
         assert_eq!(mask(text), text);
     }
+}
+
+#[test]
+fn a_file_of_variables_has_settings_and_secrets() {
+    let text = "PEERS=n1:8000,n2:8000\nTAG=3.12-slim\nPAY=sk_Made0up\nSIGN=Ee$$made-up\n";
+    learn_value("app.env", text);
+    learn_as_read("SIGN", "Ee$made-up");
+    assert_eq!(mask("n1:8000,n2:8000 3.12-slim sk_Made0up"), "n1:8000,n2:8000 3.12-slim [secret:PAY]");
+    assert_eq!(mask("Ee$made-up"), "[secret:SIGN_2]");
 }
 
 #[test]

@@ -66,6 +66,12 @@ pub fn read(files: &[PathBuf]) -> Result<(Project, Vec<String>), Error> {
     }
     files.iter().for_each(|file| learn_secrets(file));
     let [json, said] = Tool(command(files)?).run::<&str>(&[], "Compose refuses the file")?;
+    let printed: serde_json::Value = serde_json::from_str(&json).unwrap_or_default();
+    let services = printed["services"].as_object().into_iter().flat_map(|all| all.values());
+    for (name, value) in services.filter_map(|service| service["environment"].as_object()).flatten() {
+        // Compose prints each `$` twice.
+        secrets::learn_as_read(name, &value.as_str().unwrap_or_default().replace("$$", "$"));
+    }
     let mut warnings = unset_variables(&said);
     if let [file, left_out] =
         &files.first().and_then(|file| file.parent()).map(files_in).unwrap_or_default()[..]

@@ -51,6 +51,10 @@ impl Original {
         };
         let expected = "expected the files of a simulated run that came to its end";
         let original = read().map_err(|error| format!("{}: {error}; {expected}", file.display()))?;
+        let workload = fs::read_to_string(original.folder.workload()).unwrap_or_default();
+        secrets::reveal(&workload).map_err(|name| {
+            format!("the secret {name} is not stored, and was not found; expected it in the environment variable {name}")
+        })?;
         let [history, schedule] = [HISTORY, simulator::SCHEDULE].map(|name| folder.join(name));
         let is_whole = schedule.metadata().is_ok_and(|about| about.len() == original.record.steps);
         let wrong = (!history.is_file()).then_some(history).or((!is_whole).then_some(schedule));

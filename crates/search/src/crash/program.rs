@@ -36,13 +36,14 @@ fn modules(script: &Path) -> Vec<PathBuf> {
     words.into_iter().map(beside).filter(|path| is_own(path)).collect()
 }
 
-/// Copies those of `named` that are the user's own files to `folder`, with their modules. Returns the name of each copy there.
+/// Copies those of `named` that are the user's own files to `folder`, with their modules, unless they hold a secret.
+/// Returns the name of each copy there.
 pub fn carry(named: Vec<PathBuf>, folder: &Path) -> io::Result<BTreeMap<PathBuf, String>> {
     let (mut waiting, mut copies) = (named, BTreeMap::new());
     waiting.retain(|path| is_own(path));
     while let Some(path) = waiting.pop() {
         let name = path.file_name().unwrap_or_default().to_string_lossy().into_owned();
-        if !folder.join(&name).exists() {
+        if !folder.join(&name).exists() && !secrets::has_known(&fs::read(&path)?) {
             fs::create_dir_all(folder)?;
             fs::copy(&path, folder.join(&name))?;
             waiting.extend(modules(&path));

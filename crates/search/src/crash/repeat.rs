@@ -57,14 +57,18 @@ impl Case<'_> {
             &folder.join("program"),
         )?;
         fs::write(folder.join("repeat.sh"), script(tester, &files, &copies))?;
-        fs::write(folder.join("calls.txt"), calls::lines(self.state, &home, MAX_CALLS).join("\n") + "\n")?;
+        write_masked(
+            &folder.join("calls.txt"),
+            &(calls::lines(self.state, &home, MAX_CALLS).join("\n") + "\n"),
+        )?;
         if commands.is_some() {
-            return fs::write(folder.join("output.txt"), self.state.printed()).map(|()| folder);
+            return write_masked(&folder.join("output.txt"), &String::from_utf8_lossy(self.state.printed()))
+                .map(|()| folder);
         }
         if rig.shared().targets.library(0).is_some() {
-            fs::write(
-                folder.join("requests.jsonl"),
-                requests(rig, &self.requests(&self.read()?, tester.common.subject.workload.load.kind)),
+            write_masked(
+                &folder.join("requests.jsonl"),
+                &requests(rig, &self.requests(&self.read()?, tester.common.subject.workload.load.kind)),
             )?;
         }
         fs::create_dir(folder.join("run"))?;
@@ -182,8 +186,12 @@ impl Case<'_> {
             cause = finding.cause(),
             calls = block(&finding.calls),
         );
-        fs::write(finding.folder.join("README.md"), text)
+        write_masked(&finding.folder.join("README.md"), &text)
     }
+}
+
+fn write_masked(path: &Path, text: &str) -> io::Result<()> {
+    fs::write(path, &*secrets::mask(text))
 }
 
 /// `ops`, with reads of `keys` in the place of each snapshot.

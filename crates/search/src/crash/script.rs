@@ -1,9 +1,11 @@
 //! A shell script that starts the node on the files of a state, and the requests that it sends to a library.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::os::unix::ffi::OsStrExt as _;
 use std::path::{Path, PathBuf};
+use std::sync::LazyLock;
 
+use regex::Regex;
 use serde_json::json;
 use tracer::record::{Entry, Files};
 
@@ -12,6 +14,9 @@ use super::tester::Tester;
 use histories::history::Op;
 use run::prepare::plan::ProcessPlan;
 use run::rig::Rig;
+
+// The pattern is fixed, so it compiles.
+static MARK: LazyLock<Regex> = LazyLock::new(|| Regex::new(r"\[secret:([A-Z0-9_]+)[^\]]*\]").unwrap());
 
 /// `copies`: the files that `program/` has, with their names there.
 pub fn script(tester: &Tester<'_>, files: &Files, copies: &BTreeMap<PathBuf, String>) -> String {
@@ -30,19 +35,30 @@ pub fn script(tester: &Tester<'_>, files: &Files, copies: &BTreeMap<PathBuf, Str
             variables.push((path, file));
         }
     }
-    let word = |text: &str| {
-        let text = host.as_ref().map_or_else(|| text.to_owned(), |host| text.replace(host, "127.0.0.1"));
-        Some(with_variables(&text, &variables)).filter(|it| !it.is_empty()).unwrap_or("''".to_owned())
+    let mut needed = BTreeSet::new();
+    // The folder is meant to be sent, so the script takes each secret from the variable of its name.
+    let mut value = |name: &str, text: &str| {
+        let text = secrets::conceal(name, text);
+        let text = host.as_ref().map_or_else(|| text.clone(), |host| text.replace(host, "127.0.0.1"));
+        let secrets =
+            Vec::from_iter(MARK.captures_iter(&text).map(|it| (it[0].to_owned(), it[1].to_owned())));
+        needed.extend(secrets.iter().map(|(_, name)| format!(r#": "${{{name}?is a secret; set it}}""#)));
+        let word = with_variables(&text, &[&secrets[..], &variables].concat());
+        if word.is_empty() { "''".to_owned() } else { word }
     };
+    let cwd = value("", &cwd.display().to_string());
     let command = match commands {
-        Some(commands) => format!("{OUTPUT}=\"$here/output.txt\" sh -c {}", word(&commands.check)),
+        Some(commands) => format!("{OUTPUT}=\"$here/output.txt\" sh -c {}", value("", &commands.check)),
         None => {
-            let words = env
-                .iter()
-                .map(|(name, value)| word(&format!("{name}={value}")))
-                .chain(argv.iter().map(|it| word(it)));
+            let mut words = Vec::from_iter(
+                env.iter().map(|(name, text)| format!("{}={}", shell_words::quote(name), value(name, text))),
+            );
+            let flags =
+                [""].into_iter().chain(argv.iter().map(|it| it.strip_prefix("--").unwrap_or_default()));
+            let flags = flags.map(|flag| if flag.contains('=') { "" } else { flag });
+            words.extend(flags.zip(argv).map(|(flag, text)| value(flag, text)));
             let input = rig.shared().targets.library(0).map(|_| r#"< "$here/requests.jsonl""#.to_owned());
-            words.chain(input).collect::<Vec<_>>().join(" ")
+            words.into_iter().chain(input).collect::<Vec<_>>().join(" ")
         }
     };
     let has_others =
@@ -67,11 +83,12 @@ pub fn script(tester: &Tester<'_>, files: &Files, copies: &BTreeMap<PathBuf, Str
             ""
         },
         r#"here=$(cd "$(dirname "$0")" && pwd) || exit"#,
+        &Vec::from_iter(needed).join("\n"),
         &programs.join("\n"),
         &place,
         r#"trap 'rm -rf "$top"' EXIT"#,
         r#"trap 'exit 130' INT TERM"#,
-        &format!(r#"cp -a "$here/files/." "$work" && cd {} || exit"#, word(&cwd.display().to_string())),
+        &format!(r#"cp -a "$here/files/." "$work" && cd {cwd} || exit"#),
         &format!("env {command}"),
     ];
     lines.iter().filter(|line| !line.is_empty()).map(|line| format!("{line}\n")).collect()

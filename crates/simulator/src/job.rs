@@ -30,6 +30,11 @@ pub struct Job {
     pub label: String,
 }
 
+impl Job {
+    /// Where the monotonic clock begins. Programs subtract from it, so that is not zero.
+    pub const BOOTED_FOR_S: u64 = 1000;
+}
+
 /// A file with one byte for each step, from the hash of all steps up to it.
 pub const SCHEDULE: &str = "schedule.bin";
 /// A file with what the first program has printed.

@@ -82,7 +82,12 @@ impl Record {
             argv: argv.map(|word| word.display().to_string()).into(),
             env: env.into_iter().collect(),
             named: named.into_iter().map(|(name, value)| (name, outline(&value))).collect(),
-            epoch_s: Some(date.duration_since(SystemTime::UNIX_EPOCH).unwrap_or_default().as_secs()),
+            epoch_s: Some(
+                date.duration_since(SystemTime::UNIX_EPOCH)
+                    .unwrap_or_default()
+                    .as_secs()
+                    .saturating_sub(Job::BOOTED_FOR_S),
+            ),
             cwd: std::env::current_dir()?,
             // Programs that read JSON as floating-point numbers would change a longer one.
             seed: Rng::new(workload.seed, &format!("order/{order}")).below(1 << 53),

@@ -16,9 +16,6 @@ use super::schedule::Schedule;
 use super::sockets::Sockets;
 use crate::job::{Ending, Job};
 
-/// Programs subtract from the monotonic clock, so it does not begin at zero.
-const BOOTED_FOR: u64 = 1000 * SECOND;
-
 pub struct Simulation<'a> {
     pub job: &'a Job,
     pub now: u64,
@@ -156,7 +153,7 @@ impl<'a> Simulation<'a> {
             first_seen: BTreeMap::new(),
             stamps: BTreeSet::new(),
             timerfds: 0,
-            now: BOOTED_FOR,
+            now: Job::BOOTED_FOR_S * SECOND,
             rng: Rng::new(job.seed, "threads"),
             first: Tid::default(),
             threads: BTreeMap::new(),

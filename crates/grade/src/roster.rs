@@ -4,6 +4,8 @@
 
 use std::path::Path;
 
+use unicode_normalization::UnicodeNormalization as _;
+
 use super::score::{ClassScore, show};
 use config::{decode_text, list};
 
@@ -37,6 +39,14 @@ pub struct Gradebook {
     pub absent: Vec<String>,
     /// Why points were not entered.
     pub open: Vec<String>,
+}
+
+/// What precedes the maximum in a [`folded`] heading of Blackboard.
+const TOTAL: &str = " [total pts: ";
+
+/// A heading without differences of case, width and spacing.
+fn folded(heading: &str) -> String {
+    Vec::from_iter(String::from_iter(heading.nfkc()).to_lowercase().split_whitespace()).join(" ")
 }
 
 /// Points with either decimal mark. `1,000` may be one or a thousand, so it is no number.
@@ -128,14 +138,11 @@ impl Roster {
             return Ok(self.named("grade"));
         }
         let fits = |heading: &str| {
+            let heading = &*folded(heading);
             let numbered =
                 heading.rsplit_once(" (").filter(|(_, rest)| is_number(rest.trim_end_matches(')')));
-            let bare = numbered.or(heading.split_once(" [Total Pts: ")).map(|(bare, _)| bare);
-            bare.into_iter().chain([heading]).any(|it| {
-                it.split_whitespace()
-                    .map(str::to_lowercase)
-                    .eq(self.title.split_whitespace().map(str::to_lowercase))
-            })
+            let bare = numbered.or(heading.split_once(TOTAL)).map(|(bare, _)| bare);
+            bare.into_iter().chain([heading]).any(|it| it == folded(&self.title))
         };
         match Vec::from_iter(self.headings().texts().enumerate().filter(|(_, heading)| fits(heading)))[..] {
             [] => Ok(None),
@@ -149,7 +156,8 @@ impl Roster {
     /// The most points that the sheet allows in this row, if it says so.
     fn maximum(&self, row: usize) -> Result<Option<f64>, String> {
         let beside = [&format!("{}maxpoints", key(&self.title)), "maximumgrade", "maxpoints", "scale"];
-        let in_heading = self.column.and_then(|at| self.headings().text(at).split_once(" [Total Pts: "));
+        let heading = self.column.map(|at| folded(self.headings().text(at))).unwrap_or_default();
+        let in_heading = heading.split_once(TOTAL);
         let (row, text) =
             match (self.possible.zip(self.column), in_heading, beside.iter().find_map(|it| self.named(it))) {
                 (Some((possible, column)), ..) => (possible, self.sheet.rows[possible].text(column)),

@@ -41,7 +41,7 @@ fn the_exports_of_platforms_get_their_points() {
     let gradescope = "Name,Submission ID,Max Points\nAnn,5,10\nBo,5,10\nCy Fox,,5\nDi,,5";
     let book = filled(gradescope, &["submission_5", "submission_6 (Cy Fox + Di)"]);
     assert_eq!(last_column(&book), ["Lab 2", "1", "1", "1", "1"]);
-    let blackboard = "Username,Lab 2 [Total Pts: 25 Score] |4711\nalee,Needs Grading";
+    let blackboard = "Username,LAB ２ [TOTAL PTS: 25 Score] |4711\nalee,Needs Grading";
     assert_eq!(
         filled(blackboard, &["alee"]).changed,
         ["line 2, alee: 2.5 of 25 (1 of 10 points), was Needs Grading"]

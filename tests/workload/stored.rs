@@ -10,7 +10,7 @@ use serde_json::{Value as Json, json};
 use workload::{Overrides, Workload};
 
 /// The folders of runs, with their verdicts. The bundled nodes had a bug in the invalid ones.
-const RUNS: [(&str, &str); 18] = [
+const RUNS: [(&str, &str); 20] = [
     ("aaf0c68", "invalid"),
     ("e5dee82", "invalid"),
     ("e5dee82/lww-valid", "valid"),
@@ -29,6 +29,8 @@ const RUNS: [(&str, &str); 18] = [
     ("d1dfc206/members-watches", "valid"),
     ("d1dfc206/assertions", "invalid"),
     ("d1dfc206/crash/out/durability-lost-acknowledged/run", "invalid"),
+    ("3e91904a/simulated", "invalid"),
+    ("3e91904a/directed", "valid"),
 ];
 
 fn stored(folder: &str, file: &str) -> PathBuf {
@@ -203,6 +205,24 @@ fn only_older_results_are_read_by_their_sentences() {
 fn messages_are_traced() {
     let (code, trace, _) = run("trace", &stored("e5dee82", ""), "100003");
     assert!(code == Some(0) && trace.contains("POST /replicate"), "{trace}");
+}
+
+#[test]
+fn a_simulated_run_shows_its_excerpts_and_says_what_a_replay_lacks() {
+    let (folder, bare) = (stored("3e91904a/simulated", ""), tempfile::tempdir().unwrap());
+    for file in ["history.jsonl", "results.json", "sent.jsonl", "messages.csv"] {
+        std::fs::copy(folder.join(file), bare.path().join(file)).unwrap();
+    }
+    let [with, without] = [&*folder, bare.path()].map(|folder| run("report", folder, "--html").1.len());
+    assert!(with > without + 1000, "{with} and {without} bytes");
+    let (_, _, said) = run("replay", &folder, "--quiet");
+    assert!(said.contains("cannot be replayed") && said.contains("bin/harness"), "{said}");
+}
+
+#[test]
+fn a_directed_run_keeps_its_faults_as_a_workload() {
+    let workload = Workload::load(&stored("3e91904a/directed", "directed.toml"), &Overrides::default());
+    assert_eq!(Vec::from_iter(workload.unwrap().faults.iter().map(|fault| fault.f)), ["partition", "kill"]);
 }
 
 #[test]

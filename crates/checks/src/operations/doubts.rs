@@ -10,6 +10,9 @@ use histories::history::calls::{Call, Calls, OPEN, ValueId};
 use histories::history::import::{OtherReading, with_final_reads_only};
 use histories::history::{Outcome, Value};
 
+/// [`climb`](crate::ladder::climb) or [`glance`](crate::ladder::glance).
+pub type Climb = fn(&Calls, &CheckOptions) -> Result<Ladder, String>;
+
 const FAILED_CAS: &str = "what a failed compare-and-set means decides here: it saw another value (--model \
                           etcd-cas-register: a violation), or only that it did not happen (--model cas-register)";
 
@@ -129,7 +132,7 @@ impl Doubts {
     pub(super) fn of_ladder(
         &self,
         ladder: &mut Ladder,
-        climb: super::Climb,
+        climb: Climb,
         calls: &Calls,
         options: &CheckOptions,
     ) -> Result<Option<&'static str>, String> {

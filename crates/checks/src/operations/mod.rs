@@ -7,6 +7,7 @@ mod maelstrom;
 pub(crate) mod result;
 pub mod transactions;
 
+pub use self::doubts::Climb;
 use self::doubts::Doubts;
 pub use self::judged::{Judged, Levels, Rung};
 pub use self::result::{order, order_in_run, picture};
@@ -21,9 +22,6 @@ use histories::history::import::{Format, OtherReading};
 pub fn find(name: &str) -> Option<&'static Check> {
     find_of_operations(name).or_else(|| crate::find(maelstrom::find(name)?.name))
 }
-
-/// [`ladder::climb`] or [`ladder::glance`].
-pub type Climb = fn(&Calls, &CheckOptions) -> Result<ladder::Ladder, String>;
 
 /// A history of operations, with its model and the other meanings that it may have.
 pub struct Operations {

@@ -324,7 +324,9 @@ p3  4─5  read 17   = ✗ 18
     /// The story must not have `{1}` (from the whole history) while the diagram has `{1}|{1 2}` (from the proof).
     #[test]
     fn story_and_diagram_show_the_same_states() {
-        let set = "{:process 0 :type :invoke :f :add :value 1}{:process 0 :type :ok :f :add :value 1}
+        // A set that only grows is decided without states.
+        let set = "{:process 0 :type :invoke :f :remove :value 9}{:process 0 :type :ok :f :remove :value 9}
+            {:process 0 :type :invoke :f :add :value 1}{:process 0 :type :ok :f :add :value 1}
             {:process 0 :type :invoke :f :read}{:process 0 :type :ok :f :read :value [1]}
             {:process 1 :type :invoke :f :add :value 2}{:process 2 :type :invoke :f :read}
             {:process 2 :type :ok :f :read :value []}{:process 1 :type :ok :f :add :value 2}";

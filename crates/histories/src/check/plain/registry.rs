@@ -217,10 +217,9 @@ mod tests {
             let event = |kind, value| format!("{{:process {value} :type :{kind} :f :{f} :value {value}}}\n");
             ["invoke", "ok"].map(|kind| String::from_iter(values.clone().map(|it| event(kind, it)))).concat()
         };
-        assert!(has_given_up(
-            "linearizability",
-            &(concurrent("enqueue", 0..14) + &concurrent("dequeue", 99..100))
-        ));
+        // Only a queue that gets a value twice needs a search.
+        let queue = [("enqueue", 0..14), ("enqueue", 0..1), ("dequeue", 99..100)];
+        assert!(has_given_up("linearizability", &queue.map(|(f, values)| concurrent(f, values)).concat()));
         let both_hold = concurrent("acquire", 1..2) + &concurrent("acquire", 2..3);
         assert!(!has_given_up("lock", &both_hold));
         assert!(has_given_up("lock", &(both_hold + &concurrent("release", 1..2).replace(":ok", ":fail"))));

@@ -221,7 +221,8 @@ fn a_simulated_run_shows_its_excerpts_and_says_what_a_replay_lacks() {
 
 #[test]
 fn a_directed_run_keeps_its_faults_as_a_workload() {
-    let workload = Workload::load(&stored("3e91904a/directed", "directed.toml"), &Overrides::default());
+    let overrides = Overrides { sets: vec!["director.command='true'".into()], ..Overrides::default() };
+    let workload = Workload::load(&stored("3e91904a/directed", "directed.toml"), &overrides);
     assert_eq!(Vec::from_iter(workload.unwrap().faults.iter().map(|fault| fault.f)), ["partition", "kill"]);
 }
 

@@ -4,9 +4,9 @@ use crate::facts::swaps;
 use crate::findings::gone::gone_ns;
 use crate::findings::proofs::node;
 use crate::models::Model;
-use crate::plain::{self, CheckOptions, PlainResult, PlainViolation, Registration};
+use crate::plain::{CheckOptions, PlainResult, PlainViolation, Registration};
 use crate::{
-    Cause, CheckResult, MAX_VIOLATIONS, ProofDetails, Run, Verdict, Violation, WhyUnknown, isolation, kinds,
+    Cause, CheckResult, MAX_VIOLATIONS, ProofDetails, Run, Verdict, Violation, WhyUnknown, isolation,
     linearizability,
 };
 use histories::history::calls::Calls;
@@ -79,12 +79,9 @@ pub(crate) fn check_result(
     mut answer: PlainResult,
     tell: impl Fn(PlainViolation) -> Violation,
 ) -> CheckResult {
-    let mut cycles = isolation::take_cycles(&mut answer);
-    let why_unknown = plain::take_given_up(&mut answer).then_some(WhyUnknown::GivenUp);
-    let counted = plain::take_affected(&mut answer).into_iter();
-    let affected = counted.filter_map(|(kind, count)| Some((kinds::of(&kind)?.name, count))).collect();
+    let why_unknown = answer.has_given_up.then_some(WhyUnknown::GivenUp);
     let tell = |proof: PlainViolation| {
-        let cycle = (!proof.states.is_empty()).then(|| cycles.remove(proof.kind)).flatten();
+        let cycle = (!proof.states.is_empty()).then(|| answer.cycles.remove(proof.kind)).flatten();
         let mut violation = tell(proof);
         if let Some((diagram, cycle)) = violation.diagram.as_mut().zip(cycle) {
             diagram.cycle = cycle;
@@ -98,7 +95,7 @@ pub(crate) fn check_result(
         evidence: answer.evidence,
         violations: answer.proofs.into_iter().take(MAX_VIOLATIONS).map(tell).collect(),
         violations_total: answer.total,
-        affected,
+        affected: answer.affected,
         excused: 0,
         stats: answer.stats,
     }

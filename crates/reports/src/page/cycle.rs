@@ -24,7 +24,7 @@ pub(super) fn draw(cycle: &[Edge]) -> String {
 
 #[cfg(test)]
 mod tests {
-    use checks::isolation::{Level, Options, judge, picture, take_cycles};
+    use checks::isolation::{Level, Options, judge, picture};
     use histories::history::import;
 
     #[test]
@@ -36,8 +36,8 @@ mod tests {
             {:process 1, :type :ok, :f :txn, :value [[:r :y []] [:append "<x>" 1]]}"#;
         let history =
             import::read_transactions(history.as_bytes(), "skew".as_ref(), Default::default(), None);
-        let mut result = judge(&history.unwrap(), Level::Serializable, &Options::default()).unwrap();
-        let cycle = &take_cycles(&mut result)[result.proofs[0].kind];
+        let result = judge(&history.unwrap(), Level::Serializable, &Options::default()).unwrap();
+        let cycle = &result.cycles[result.proofs[0].kind];
         assert_eq!(*cycle, crate::older::cycle(&picture(&result.proofs[0]).unwrap()));
         let html = super::draw(cycle);
         assert_eq!(html.matches("<li>").count(), 2, "{html}");

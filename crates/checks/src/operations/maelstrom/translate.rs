@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use crate::plain::{PlainResult, PlainViolation, with_affected};
+use crate::plain::{PlainResult, PlainViolation};
 use crate::{CheckResult, Violation};
 use histories::history::calls::{Call, Calls, OPEN};
 use histories::history::{Op, Outcome, Value};
@@ -46,11 +46,11 @@ pub(super) fn result(calls: &Calls, result: CheckResult, key: fn(&str) -> &str) 
         story: violation.story,
     };
     PlainResult {
-        verdict: result.verdict,
-        reason: result.reason,
         evidence: result.evidence,
         proofs: result.violations.into_iter().map(proof).collect(),
         total: result.violations_total,
-        stats: with_affected(result.stats, result.affected),
+        stats: result.stats,
+        ..PlainResult::new(result.verdict, result.reason)
     }
+    .affecting(result.affected)
 }

@@ -7,7 +7,7 @@
 use super::observed::{AmbiguousRead, Choices};
 use crate::check::Verdict;
 use crate::check::budget::Budget;
-use crate::check::plain::{PlainResult, take_affected};
+use crate::check::plain::PlainResult;
 use crate::history::transactions::Transactions;
 
 /// The most choices that are tried both ways at a time. It limits the depth of the recursion.
@@ -50,7 +50,7 @@ impl Chooser<'_> {
             proof.story = proof.story.trim_end_matches(EITHER_WAY).to_owned() + EITHER_WAY;
             (proof.minimal, likely.total) = (false, 1);
             // They hold only for one of the choices.
-            take_affected(&mut likely);
+            likely.affected.clear();
         }
         Ok(likely)
     }

@@ -1,5 +1,7 @@
 //! Decides one level.
 
+use std::collections::BTreeMap;
+
 use serde_json::{Map, json};
 
 use super::ambiguous::Chooser;
@@ -10,11 +12,11 @@ use super::links::Links;
 use super::lost::Loss;
 use super::observed::{Choices, INITIAL, Observed};
 use super::options::{Assumption, Options};
-use super::proof::{self, Cycle, EDGES, FRACTURED_READ, G2_ITEM};
+use super::proof::{self, Cycle, FRACTURED_READ, G2_ITEM};
 use super::search::{self, Failure};
 use super::versions::{self, Fact, Versions};
 use crate::check::budget::Budget;
-use crate::check::plain::{PlainResult, PlainViolation, with_affected};
+use crate::check::plain::{PlainResult, PlainViolation};
 use crate::check::{MAX_VIOLATIONS, Verdict, counts};
 use crate::history::hash::FastMap;
 use crate::history::transactions::Transactions;
@@ -27,7 +29,7 @@ const UNPROVEN: &str = "a cycle was found, but not its proof; this is a bug of t
 /// Decides whether some execution at `level` could have given the history.
 ///
 /// [`PlainViolation::ops`] are indices of transactions. [`picture`](super::picture) draws a cycle, and
-/// [`take_cycles`](super::take_cycles) has its edges. `total` counts each
+/// [`PlainResult::cycles`] has its edges. `total` counts each
 /// anomaly without a cycle once for a key, each lost commit, and the cycles that are shown: one of each kind.
 ///
 /// # Errors
@@ -103,7 +105,7 @@ impl<'a> Judge<'a> {
         }
         let mut total: u64 = affected.iter().map(|(_, count)| count).sum();
         let (cycles, undecided) = self.cycles(level, proofs.is_empty(), budget);
-        let mut edges_by_kind = Map::new();
+        let mut edges_by_kind = BTreeMap::new();
         for (cycle, edges) in cycles {
             // The two transactions of a lost update each missed the other, but that is no write skew.
             let is_lost =
@@ -112,7 +114,7 @@ impl<'a> Judge<'a> {
                 // A lost commit has been counted already.
                 let lost = self.loss.as_ref().filter(|_| forbids_loss).map_or(&[][..], |loss| &loss.txns);
                 total += u64::from(cycle.ops.iter().all(|txn| lost.binary_search(txn).is_err()));
-                edges_by_kind.insert(cycle.kind.to_owned(), json!(edges));
+                edges_by_kind.insert(cycle.kind, edges);
                 proofs.push(cycle);
             }
         }
@@ -146,10 +148,11 @@ impl<'a> Judge<'a> {
         evidence
             .extend(self.loss.as_ref().map(|loss| ("never_seen_again".to_owned(), json!(loss.txns.len()))));
         let assumed: Vec<&str> = options.assumptions.iter().map(Assumption::name).collect();
-        let mut stats: Map<_, _> =
+        let stats: Map<_, _> =
             (!assumed.is_empty()).then(|| ("assumptions".to_owned(), json!(assumed))).into_iter().collect();
-        stats.extend((!edges_by_kind.is_empty()).then(|| (EDGES.to_owned(), edges_by_kind.into())));
-        PlainResult { verdict, reason, evidence, proofs, total, stats: with_affected(stats, affected) }
+        let cycles = edges_by_kind;
+        PlainResult { evidence, proofs, total, stats, cycles, ..PlainResult::new(verdict, reason) }
+            .affecting(affected)
             .given_up_if(has_given_up)
     }
 

@@ -61,4 +61,5 @@ pub use judge::{UNORDERED_WRITES, judge};
 pub use ladder::ladder;
 pub use level::Level;
 pub use options::{Assumption, Options};
-pub use proof::{Edge, MAX_DRAWN, is_cycle, picture, take_cycles};
+pub use super::plain::Edge;
+pub use proof::{MAX_DRAWN, is_cycle, picture};

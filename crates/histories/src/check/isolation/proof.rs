@@ -1,15 +1,11 @@
 //! Turns a cycle of the graph into a proof: shortens it, names it, tells it and draws it.
 
-use std::collections::BTreeMap;
-
-use serde::{Deserialize, Serialize};
-
 use super::findings::{Kind, violation};
 use super::graph::Edges;
 use super::level::{Order, Rules};
 use super::links::{Dependency, Link, Links};
 use super::versions::Why;
-use crate::check::plain::{PlainResult, PlainViolation};
+use crate::check::plain::{Edge, PlainViolation};
 use crate::history::transactions::steps::Action;
 use crate::sorted;
 
@@ -37,30 +33,8 @@ const CYCLES: [([&str; 3], &str); 5] = [
     ([G2_ITEM, "G2-item-process", "G2-item-realtime"], "Several of them missed what the next one wrote"),
 ];
 
-/// The member of [`PlainResult::stats`] with the edges of each cycle, for which a [`PlainViolation`] has no field.
-pub(super) const EDGES: &str = "cycles";
-
-/// A transaction of a cycle, and why it must come before the next one, or the last before the first.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
-pub struct Edge {
-    /// The position of the transaction's invocation in the history.
-    pub from: u64,
-    /// Its process and steps, in words.
-    pub steps: String,
-    /// `wr`, `ww`, `rw`, `process` or `realtime`.
-    pub dependency: String,
-    /// What shows the dependency, in a sentence.
-    pub reason: String,
-}
-
 /// The proof by a cycle, and its edges.
 pub(super) type Cycle = (PlainViolation, Vec<Edge>);
-
-/// Takes the edges of the cycles out of a result, by the [kind](PlainViolation::kind) of their proof. There is one of each kind.
-pub fn take_cycles(result: &mut PlainResult) -> BTreeMap<String, Vec<Edge>> {
-    result.stats.remove(EDGES).and_then(|cycles| serde_json::from_value(cycles).ok()).unwrap_or_default()
-}
 
 /// The drawing of the cycle that proves a violation of an isolation level; `None` for any other violation.
 pub fn picture(proof: &PlainViolation) -> Option<String> {

@@ -102,7 +102,7 @@ pub(super) fn conclude(
         (0, why) => (Verdict::Unknown, why),
         _ => (Verdict::Invalid, None),
     };
-    PlainResult { verdict, reason, evidence, proofs, total, stats: Map::new() }
+    PlainResult { evidence, proofs, total, ..PlainResult::new(verdict, reason) }
 }
 
 /// How much there was to judge.

@@ -57,7 +57,7 @@ pub static SEQUENTIAL: PlainCheck = PlainCheck {
 
 fn judge(calls: &Calls, question: &CheckOptions) -> Result<PlainResult, String> {
     let budget = question.budget;
-    let mut answer = PlainResult { verdict: Verdict::Valid, reason: None, ..PlainResult::unknown("") };
+    let mut answer = PlainResult::new(Verdict::Valid, None);
     let model = question.model.unwrap_or(Model::Register);
     answer.evidence = evidence(calls, model);
     let mut options = Options::new(model, question.initial.clone());

@@ -1,6 +1,6 @@
 //! The `linearizability` check for the command line and `[checks]`.
 
-use serde_json::{Map, Value as Json};
+use serde_json::Value as Json;
 
 use super::judgement::KIND;
 use super::lost::lost_writes;
@@ -8,7 +8,7 @@ use super::{Failure, Judgement, Options, judge};
 use crate::check::Verdict;
 use crate::check::counts;
 use crate::check::models::{Model, Register, read};
-use crate::check::plain::{PlainCheck, PlainResult, PlainViolation, observes, with_affected};
+use crate::check::plain::{PlainCheck, PlainResult, PlainViolation, observes};
 use crate::history::Outcome;
 use crate::history::calls::{Call, Calls, ValueId};
 
@@ -78,19 +78,16 @@ fn answer(calls: &Calls, model: Model, judgement: Judgement) -> PlainResult {
     let without_evidence = judgement.verdict == Verdict::Valid && observations == 0;
     // [`Calls::functions`] also contains the functions of faults.
     let nothing = calls.calls.is_empty() && calls.functions.is_empty();
-    PlainResult {
-        // An empty history is `unknown`. If operations never completed, or only faults were recorded, the history is
-        // trivially linearizable.
-        verdict: if without_evidence && nothing { Verdict::Unknown } else { judgement.verdict },
-        reason: match without_evidence {
-            true => Some("no completed read: nothing could have been found".into()),
-            false => judgement.reason,
-        },
-        evidence,
-        proofs: judgement.failure.into_iter().map(proof).collect(),
-        total: judgement.keys_invalid as u64,
-        stats: with_affected(Map::new(), [(KIND, judgement.keys_invalid as u64)]),
-    }
+    // An empty history is `unknown`. If operations never completed, or only faults were recorded, the history is
+    // trivially linearizable.
+    let verdict = if without_evidence && nothing { Verdict::Unknown } else { judgement.verdict };
+    let reason = match without_evidence {
+        true => Some("no completed read: nothing could have been found".into()),
+        false => judgement.reason,
+    };
+    let (proofs, total) = (judgement.failure.into_iter().map(proof).collect(), judgement.keys_invalid as u64);
+    PlainResult { evidence, proofs, total, ..PlainResult::new(verdict, reason) }
+    .affecting([(KIND, total)])
     .given_up_if(judgement.verdict == Verdict::Unknown)
 }
 

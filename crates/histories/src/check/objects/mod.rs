@@ -25,7 +25,7 @@ use serde_json::{Map, Value as Json};
 
 use super::counts;
 use super::models::RawOp;
-use super::plain::{PlainResult, PlainViolation, with_affected};
+use super::plain::{PlainResult, PlainViolation};
 use super::{MAX_VIOLATIONS, Verdict};
 use crate::history::calls::{Call, Calls, ValueId};
 use crate::history::hash::FastMap;
@@ -68,14 +68,10 @@ impl Violations {
             (0, Some(_)) => Verdict::Unknown,
             (0, None) => Verdict::Valid,
         };
-        PlainResult {
-            verdict,
-            reason: self.unknown.or(self.caveat).filter(|_| verdict != Verdict::Invalid),
-            evidence,
-            proofs: self.proofs.into_iter().map(|(_, proof)| proof).collect(),
-            total: self.total,
-            stats: with_affected(stats, self.by_kind),
-        }
+        let reason = self.unknown.or(self.caveat).filter(|_| verdict != Verdict::Invalid);
+        let proofs = self.proofs.into_iter().map(|(_, proof)| proof).collect();
+        PlainResult { evidence, proofs, total: self.total, stats, ..PlainResult::new(verdict, reason) }
+            .affecting(self.by_kind)
     }
 }
 

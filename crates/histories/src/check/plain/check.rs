@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value as Json};
 
 use crate::check::budget::Budget;
@@ -41,6 +42,19 @@ pub struct PlainViolation {
     pub story: String,
 }
 
+/// A transaction of a cycle, and why it must come before the next one, or the last before the first.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Edge {
+    /// The position of the transaction's invocation in the history.
+    pub from: u64,
+    /// Its process and steps, in words.
+    pub steps: String,
+    /// `wr`, `ww`, `rw`, `process` or `realtime`.
+    pub dependency: String,
+    /// What shows the dependency, in a sentence.
+    pub reason: String,
+}
+
 /// Result of a plain check.
 #[derive(Clone, Debug)]
 pub struct PlainResult {
@@ -56,57 +70,48 @@ pub struct PlainResult {
     pub total: u64,
     /// Statistics shown with any verdict.
     pub stats: Map<String, Json>,
+    /// How many keys, elements or operations each kind of violation affects. A check that stops at the first of a kind has none.
+    pub affected: BTreeMap<&'static str, u64>,
+    /// The edges of each cycle of transactions, by the kind of its proof. There is one of each kind.
+    pub cycles: BTreeMap<&'static str, Vec<Edge>>,
+    /// Whether it is `unknown` because the check gave up, and not because the history shows too little.
+    pub has_given_up: bool,
 }
 
 impl PlainResult {
-    /// `unknown`, because of `reason`.
-    pub fn unknown(reason: impl Into<String>) -> Self {
+    /// One without evidence or proofs.
+    pub fn new(verdict: Verdict, reason: Option<String>) -> Self {
         PlainResult {
-            verdict: Verdict::Unknown,
-            reason: Some(reason.into()),
+            verdict,
+            reason,
             evidence: Map::new(),
             proofs: Vec::new(),
             total: 0,
             stats: Map::new(),
+            affected: BTreeMap::new(),
+            cycles: BTreeMap::new(),
+            has_given_up: false,
         }
     }
 
-    /// Notes for [`take_given_up`] whether the check has left a possible violation undecided. A violation counts all the same.
+    /// `unknown`, because of `reason`.
+    pub fn unknown(reason: impl Into<String>) -> Self {
+        Self::new(Verdict::Unknown, Some(reason.into()))
+    }
+
+    /// Notes whether the check has left a possible violation undecided. A violation counts all the same.
     pub(crate) fn given_up_if(mut self, has_given_up: bool) -> Self {
-        if has_given_up && self.verdict == Verdict::Unknown {
-            self.stats.insert(GIVEN_UP.to_owned(), Json::Bool(true));
+        self.has_given_up |= has_given_up && self.verdict == Verdict::Unknown;
+        self
+    }
+
+    /// Adds to [`Self::affected`]. A kind may be given several times.
+    pub fn affecting(mut self, counts: impl IntoIterator<Item = (&'static str, u64)>) -> Self {
+        for (kind, count) in counts.into_iter().filter(|(_, count)| *count > 0) {
+            *self.affected.entry(kind).or_default() += count;
         }
         self
     }
-}
-
-/// The member of [`PlainResult::stats`] that [`take_given_up`] reads. A new field would break programs that build a result.
-const GIVEN_UP: &str = "given_up";
-
-/// Takes out of a result whether it is `unknown` because the check gave up, and not because the history shows too little.
-pub fn take_given_up(result: &mut PlainResult) -> bool {
-    result.stats.remove(GIVEN_UP).is_some()
-}
-
-/// The member of [`PlainResult::stats`] with the count of each kind of violation, for which a [`PlainResult`] has no field.
-const AFFECTED: &str = "affected";
-
-/// Adds to `stats` how many keys, elements or operations each kind of violation affects. A kind may be given several times.
-pub fn with_affected(
-    mut stats: Map<String, Json>,
-    counts: impl IntoIterator<Item = (&'static str, u64)>,
-) -> Map<String, Json> {
-    let mut sums: BTreeMap<&str, u64> = BTreeMap::new();
-    for (kind, count) in counts.into_iter().filter(|(_, count)| *count > 0) {
-        *sums.entry(kind).or_default() += count;
-    }
-    stats.extend((!sums.is_empty()).then(|| (AFFECTED.to_owned(), Json::from_iter(sums))));
-    stats
-}
-
-/// Takes the counts of [`with_affected`] out of a result. A check that stops at the first violation of a kind has none for it.
-pub fn take_affected(result: &mut PlainResult) -> BTreeMap<String, u64> {
-    result.stats.remove(AFFECTED).and_then(|counts| serde_json::from_value(counts).ok()).unwrap_or_default()
 }
 
 /// A check on plain operations, registered in [`REGISTRY`](super::REGISTRY).

@@ -5,9 +5,6 @@ mod check;
 mod registration;
 mod registry;
 
-pub use check::{
-    CheckOptions, PlainCheck, PlainResult, PlainViolation, judge, observes, take_affected, take_given_up,
-    with_affected,
-};
+pub use check::{CheckOptions, Edge, PlainCheck, PlainResult, PlainViolation, judge, observes};
 pub use registration::Registration;
 pub use registry::{PLAIN, REGISTRY, find, of_object, registration, without_model};

@@ -209,9 +209,9 @@ mod tests {
                 import::read_from(text.as_bytes(), "h.edn".as_ref(), import::Options::default()).unwrap();
             let budget = crate::check::budget::Budget::new(std::time::Duration::MAX, 1 << 20);
             let options = CheckOptions { budget, ..CheckOptions::default() };
-            let mut result = registration(name).unwrap().check.judge(&calls, &options).unwrap();
+            let result = registration(name).unwrap().check.judge(&calls, &options).unwrap();
             assert_eq!(result.verdict, crate::check::Verdict::Unknown, "{name}");
-            crate::check::plain::take_given_up(&mut result)
+            result.has_given_up
         };
         let concurrent = |f: &str, values: std::ops::Range<u32>| {
             let event = |kind, value| format!("{{:process {value} :type :{kind} :f :{f} :value {value}}}\n");

@@ -15,7 +15,7 @@ use std::cell::Cell;
 use std::collections::VecDeque;
 use std::sync::atomic::AtomicBool;
 
-use serde_json::{Map, Value as Json};
+use serde_json::Value as Json;
 
 pub use self::model::Dialogue;
 
@@ -32,7 +32,7 @@ use super::steps::steps;
 use super::sweep::{DeadEnd, Limits};
 use crate::check::budget::Budget;
 use crate::check::machine::{Machine, SearchOp};
-use crate::check::plain::{PlainResult, PlainViolation, with_affected};
+use crate::check::plain::{PlainResult, PlainViolation};
 use crate::check::{Verdict, counts};
 use crate::history::Outcome;
 use crate::history::calls::{Calls, OPEN};
@@ -118,8 +118,8 @@ pub fn judge(
         None => (Verdict::Valid, None),
     };
     let (proof, diagram) = violation.unzip();
-    let stats = with_affected(Map::new(), [(KIND, total)]);
-    let result = PlainResult { verdict, reason, evidence, proofs: proof.into_iter().collect(), total, stats };
+    let proofs = proof.into_iter().collect();
+    let result = PlainResult { evidence, proofs, total, ..PlainResult::new(verdict, reason) }.affecting([(KIND, total)]);
     Ok((result.given_up_if(has_given_up), diagram.flatten()))
 }
 

@@ -117,7 +117,10 @@ fn isolate(args: &IsolationArgs) -> Result<Option<Isolation>, String> {
         isolation.parts.insert("net".to_owned(), format!("not: {why}"));
     }
     if args.mode() == IsolationMode::Full && isolation.root {
-        return Err(format!("nodes would be root of this machine: {}", isolation.missing_namespaces()));
+        return Err(format!(
+            "nodes would be root of this machine: {}; {ACCEPT}",
+            isolation.missing_namespaces()
+        ));
     }
     if args.mode() == IsolationMode::Full && !(isolation.is_full() && isolation.network) {
         return Err(format!("the sandbox is incomplete: {}; {ACCEPT}", isolation.missing().join("; ")));

@@ -409,7 +409,7 @@ fn missing_support_for_sandboxes_is_reported() {
     let refused = by(&lab, wrapped(), &["--isolation", "full"]);
     let said = String::from_utf8_lossy(&refused.stderr);
     assert_eq!(refused.status.code(), Some(4), "{said}");
-    assert!(said.contains("--isolation auto") && said.contains("mount is not in force"), "{said}");
+    assert!(["--isolation auto", "mount", "not in force"].iter().all(|it| said.contains(it)), "{said}");
     assert!(lab.folders().is_empty(), "nothing was run");
 
     let output = by(&lab, wrapped(), &["--isolation", "auto"]);

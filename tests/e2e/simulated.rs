@@ -102,7 +102,7 @@ fn a_thread_that_works_is_not_slowed_down_as_one_that_polls_is() {
 #[test]
 #[ignore = "slow tier: needs namespaces"]
 fn nodes_have_the_environment_and_the_date_of_a_real_run_and_so_has_a_replay() {
-    let lab = after("echo $BUG ${#API_TOKEN} $(date +%s) >seen").lab();
+    let lab = after("echo $BUG $(printf %s $API_TOKEN | wc -c) $(date +%s) >seen").lab();
     let mut command = lab.command();
     command.arg("run").arg(lab.file()).arg("--results").arg(lab.results()).args(FLAGS);
     command.envs([("BUG", "1"), ("API_TOKEN", "made-up-4711")]);

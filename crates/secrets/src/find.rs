@@ -66,6 +66,11 @@ pub fn is_setting(value: &str) -> bool {
         || value.contains([':', '.']) && ADDRESSES_OR_VERSION.is_match(value)
 }
 
+/// Whether a variable that was kept out of a Compose file may be a secret. Those of Compose itself name containers and files.
+pub fn is_private(name: &str, value: &str) -> bool {
+    !name.starts_with("COMPOSE_") && !is_setting(value)
+}
+
 /// Whether `value`, under this name, is a credential.
 pub fn is_credential(name: &str, value: &str) -> bool {
     // A template, a variable of a shell, a path, or what is masked already.

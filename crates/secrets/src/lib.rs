@@ -18,7 +18,7 @@ use aho_corasick::{AhoCorasick, MatchKind};
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, percent_decode_str, utf8_percent_encode};
 
 use find::MARK;
-pub use find::{is_credential, is_setting};
+pub use find::{is_credential, is_private, is_setting};
 
 /// A variable of this name and a further one declares its value a secret, under the further name.
 pub const VARIABLE: &str = "HARNESS_SECRET_";
@@ -164,7 +164,7 @@ fn assigned(text: &str, is_of_variables: bool) -> impl Iterator<Item = (&str, &s
         let (name, value) = line.trim_start_matches("export ").split_once('=')?;
         let (name, value) = (name.trim(), value.split(" #").next()?.trim().trim_matches(['"', '\'']));
         let is_name = name.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"_.-".contains(&byte));
-        (is_name && is_credential(name, value) || is_of_variables && !is_setting(value))
+        (is_name && is_credential(name, value) || is_of_variables && is_private(name, value))
             .then_some((name, value))
     })
 }

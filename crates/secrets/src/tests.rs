@@ -38,10 +38,11 @@ fn settings_data_and_sentences_stay() {
 
 #[test]
 fn a_file_of_variables_has_settings_and_secrets() {
-    let text = "PEERS=n1:8000,n2:8000\nTAG=3.12-slim\nPAY=sk_Made0up\nSIGN=Ee$$made-up\n";
+    let text = "PEERS=n1:8000,n2:8000\nTAG=3.12-slim\nCOMPOSE_PROJECT_NAME=Lab2-of-Ann\nPAY=sk_Made0up\nSIGN=Ee$$made-up\n";
     learn_value("app.env", text);
     learn_as_read("SIGN", "Ee$made-up");
     assert_eq!(mask("n1:8000,n2:8000 3.12-slim sk_Made0up"), "n1:8000,n2:8000 3.12-slim [secret:PAY]");
+    assert_eq!(mask("Lab2-of-Ann-kv-1"), "Lab2-of-Ann-kv-1");
     assert_eq!(mask("Ee$made-up"), "[secret:SIGN_2]");
 }
 

@@ -102,8 +102,9 @@ fn learn_secrets(file: &Path) {
         .split(|letter: char| !letter.is_ascii_alphanumeric() && letter != '_')
         .filter(|word| !word.is_empty())
     {
-        let value =
-            std::env::var(name).ok().filter(|value| !secrets::is_setting(value) && !text.contains(value));
+        let value = std::env::var(name)
+            .ok()
+            .filter(|value| secrets::is_private(name, value) && !text.contains(value));
         value.iter().for_each(|value| secrets::learn(name, value));
     }
 }

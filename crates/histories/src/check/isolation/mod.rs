@@ -52,6 +52,7 @@ mod proof;
 mod search;
 mod versions;
 
+pub use super::plain::Edge;
 pub use checks::{
     READ_ATOMIC, READ_COMMITTED, READ_UNCOMMITTED, REPEATABLE_READ, SERIALIZABLE, SNAPSHOT_ISOLATION,
     STRICT_SERIALIZABLE, STRONG_SESSION_SERIALIZABLE, STRONG_SESSION_SNAPSHOT_ISOLATION,
@@ -61,5 +62,4 @@ pub use judge::{UNORDERED_WRITES, judge};
 pub use ladder::ladder;
 pub use level::Level;
 pub use options::{Assumption, Options};
-pub use super::plain::Edge;
 pub use proof::{MAX_DRAWN, is_cycle, picture};

@@ -87,8 +87,8 @@ fn answer(calls: &Calls, model: Model, judgement: Judgement) -> PlainResult {
     };
     let (proofs, total) = (judgement.failure.into_iter().map(proof).collect(), judgement.keys_invalid as u64);
     PlainResult { evidence, proofs, total, ..PlainResult::new(verdict, reason) }
-    .affecting([(KIND, total)])
-    .given_up_if(judgement.verdict == Verdict::Unknown)
+        .affecting([(KIND, total)])
+        .given_up_if(judgement.verdict == Verdict::Unknown)
 }
 
 fn proof(failure: Failure) -> PlainViolation {

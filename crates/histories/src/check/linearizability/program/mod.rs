@@ -119,7 +119,8 @@ pub fn judge(
     };
     let (proof, diagram) = violation.unzip();
     let proofs = proof.into_iter().collect();
-    let result = PlainResult { evidence, proofs, total, ..PlainResult::new(verdict, reason) }.affecting([(KIND, total)]);
+    let result = PlainResult { evidence, proofs, total, ..PlainResult::new(verdict, reason) }
+        .affecting([(KIND, total)]);
     Ok((result.given_up_if(has_given_up), diagram.flatten()))
 }
 

@@ -58,8 +58,7 @@ pub(super) fn cycle(picture: &str) -> Vec<Edge> {
     let edge = |[txn, reason]: &[String; 2]| {
         let (from, steps) = txn.trim().strip_prefix('T')?.split_once(' ')?;
         let (dependency, reason) = reason.trim().split_once(": ")?;
-        let mut edge = Edge::default();
-        edge.from = from.parse().ok()?;
+        let mut edge = Edge { from: from.parse().ok()?, ..Edge::default() };
         [edge.steps, edge.dependency, edge.reason] = [steps, dependency, reason].map(str::to_owned);
         Some(edge)
     };

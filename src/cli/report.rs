@@ -11,7 +11,7 @@ use super::check::{self, FileResults, MAX_ERROR};
 use super::run::{print_exactly, typed};
 use super::{EXIT_BROKEN, EXIT_USAGE, EXIT_VALID};
 use config::units;
-use loads::RunRecord;
+use histories::history::{History, reader};
 use output::{OwnFiles, disk};
 use reports::page::{self, Imported, RunFiles};
 use reports::results::{ReadError, Results, Versions};
@@ -61,7 +61,7 @@ struct LoadedRun {
     /// The folder of its other files.
     folder: PathBuf,
     /// Its record, if it was read already.
-    record: Option<RunRecord>,
+    record: Option<History>,
 }
 
 /// Why there is no report: the exit code, and a sentence.
@@ -155,7 +155,7 @@ fn show_run(args: &ReportArgs, LoadedRun { results, folder, mut record }: Loaded
     }
     if record.is_none() {
         // Without the history, a page only lacks its timeline.
-        match RunRecord::read(&folder.join(HISTORY)) {
+        match reader::read(&folder.join(HISTORY)) {
             Ok(read) => record = Some(read),
             Err(error) if args.messages => return Err(error.to_string().into()),
             Err(error) => eprintln!("warning: no timeline: {error}"),
@@ -191,11 +191,11 @@ fn show_history(
 }
 
 /// Adds what the history of a run tells besides its checks, for runs that were killed and have no results.json.
-fn completed(mut results: Results, record: &RunRecord, input: &Input) -> Results {
+fn completed(mut results: Results, record: &History, input: &Input) -> Results {
     let name = input.name().display().to_string();
     // It has been read before. If that fails now, only the name and the seed are missing.
     let (workload, seed) = input.read().map(folder::named).unwrap_or_default();
-    let ends_ns = record.history.ops.iter().map(|op| op.returned_ns.unwrap_or(op.invoked_ns));
+    let ends_ns = record.ops.iter().map(|op| op.returned_ns.unwrap_or(op.invoked_ns));
     results.workload = workload.unwrap_or_else(|| name.clone());
     results.seed = seed.unwrap_or(0);
     results.duration_ms = ends_ns.max().unwrap_or(0) / 1_000_000;

@@ -6,7 +6,7 @@ use clap::Args;
 
 use super::EXIT_VALID;
 use super::exit::{Exit, usage};
-use loads::RunRecord;
+use histories::history::reader;
 use reports::style::Style;
 use reports::trace;
 
@@ -23,7 +23,7 @@ pub struct TraceArgs {
 
 pub fn main(args: &TraceArgs) -> Exit {
     let file = if args.result.is_dir() { args.result.join("history.jsonl") } else { args.result.clone() };
-    let record = RunRecord::read(&file).map_err(usage)?;
+    let record = reader::read(&file).map_err(usage)?;
     super::run::print(&trace::render(&record, &args.wanted, &Style::stdout()).map_err(usage)?);
     Ok(EXIT_VALID)
 }

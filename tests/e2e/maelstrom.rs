@@ -4,6 +4,7 @@ use std::fs;
 
 use crate::common::harness;
 use crate::support::{Ended, Lab, check};
+use histories::history::reader;
 
 /// Short, and patient enough for a busy machine.
 const SHORT: [&str; 4] =
@@ -141,8 +142,8 @@ fn a_restarted_node_is_introduced_again_and_messages_are_traced() {
         assert_eq!(log.matches(&format!(r#""dest":"n3","body":{{"type":"{kind}""#)).count(), 2, "{kind}");
     }
     assert!(fs::read_to_string(lab.folder().join("sent.jsonl")).unwrap().contains(r#""write":"0""#));
-    let record = loads::RunRecord::read(&lab.folder().join("history.jsonl")).unwrap();
-    assert_eq!(record.observed.declared.load.as_deref(), Some("set"));
+    let record = reader::read(&lab.folder().join("history.jsonl")).unwrap();
+    assert_eq!(record.declared.load.as_deref(), Some("set"));
     lab.nothing_left();
 }
 

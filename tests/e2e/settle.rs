@@ -189,9 +189,12 @@ fn the_wait_ends_if_only_unrecorded_looks_differ() {
     let results = ended.expect_code(1).json();
     assert_eq!(check(&results, "convergence")["violations"][0]["kind"], "diverged", "{results:#}");
     // Each relapse takes two looks.
-    let (history, observed) = reader::read_observed(&lab.history()).unwrap();
+    let history = reader::read(&lab.history()).unwrap();
     let recorded = history.ops.iter().filter(|op| op.snapshot.is_some() && op.node.as_deref() == Some("A"));
-    assert!(recorded.count() < 2 * observed.ending.unwrap().relapses as usize, "every look was recorded");
+    assert!(
+        recorded.count() < 2 * history.ending.as_ref().unwrap().relapses as usize,
+        "every look was recorded"
+    );
 }
 
 #[test]

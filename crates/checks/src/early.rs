@@ -2,7 +2,7 @@
 
 use crate::judge::find_violations;
 use crate::{CheckMode, Run, Scope, Verdict, Violation, assertions, kinds};
-use loads::RunRecord;
+use histories::history::History;
 
 /// A violation that the whole history will have too.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -32,8 +32,8 @@ impl Awaited {
 }
 
 /// Lets the faults that are in force count as they will: their evidence is recorded only when they end.
-pub fn trust_open_faults(record: &mut RunRecord) {
-    let open = record.history.faults.iter_mut().filter(|fault| fault.ended_ns.is_none());
+pub fn trust_open_faults(record: &mut History) {
+    let open = record.faults.iter_mut().filter(|fault| fault.ended_ns.is_none());
     open.for_each(|fault| fault.took_effect = true);
 }
 
@@ -46,7 +46,7 @@ pub fn is_due(name: &str) -> bool {
 pub fn proved<'a>(
     asked: impl IntoIterator<Item = (&'a str, CheckMode)>,
     awaited: &Awaited,
-    mut record: RunRecord,
+    mut record: History,
 ) -> Vec<Proved> {
     trust_open_faults(&mut record);
     let (run, mut asked) = (Run::prepared(&mut record), Vec::from_iter(asked));

@@ -38,7 +38,7 @@ fn judge_with(asked: &[(&str, CheckMode)], run: &Run, session_view: &SessionView
     let made = |&(name, mode): &(&str, CheckMode)| {
         let is_used =
             |spec: &&&OpSpec| history.ops.iter().any(|op| *op.f == *spec.name && op.outcome != Outcome::Fail);
-        let check = crate::find_beside(run.checkers, name);
+        let check = crate::find_beside(&run.history.declared.checkers, name);
         if let Some(why) = check.and_then(|it| offer.refusal(&it.capabilities(history.contract.write_quorum)))
         {
             return (name.to_owned(), mode, CheckResult::unknown(format!("it {why}")));
@@ -46,7 +46,7 @@ fn judge_with(asked: &[(&str, CheckMode)], run: &Run, session_view: &SessionView
         let result = match (check, check.and_then(|it| it.unknown_ops(run.load).iter().find(is_used))) {
             (Some(check), _)
                 if check.needs.contains(&Need::FinalReads)
-                    && run.ending.is_some()
+                    && run.history.ending.is_some()
                     && history.settled.is_none() =>
             {
                 CheckResult::unknown(
@@ -86,7 +86,9 @@ fn explained(run: &Run, mut result: CheckResult) -> CheckResult {
         }
     }
     // The reason may advise a change to a workload that was not performed to its end.
-    if let (Verdict::Unknown, Some(by), Some(reason)) = (result.verdict, run.cut_short, &mut result.reason) {
+    if let (Verdict::Unknown, Some(by), Some(reason)) =
+        (result.verdict, run.history.cut_short.as_deref(), &mut result.reason)
+    {
         *reason = format!("{by} ended the load early, so this may not hold for a whole run: {reason}");
     }
     result

@@ -20,7 +20,7 @@ pub struct Stop<'h> {
 /// Stops after disk errors, at most one for each fault and node, and refusals of damaged files, one for each repair.
 pub fn right_stops<'h>(run: &Run<'h>) -> Vec<Stop<'h>> {
     let mut stops: Vec<Stop> = Vec::new();
-    for MachineEvidence { of_fault, node, seen } in run.machines {
+    for MachineEvidence { of_fault, node, seen } in &run.history.machines {
         let fault = run.history.faults.iter().find(|fault| fault.id == *of_fault);
         let (Some(fault), Some(lives)) = (fault, run.history.lives.get(node.as_str())) else { continue };
         let node = Node { run, name: node, lives };
@@ -124,7 +124,7 @@ impl<'h> Node<'_, 'h> {
             (Some(_), true, (_, 0)) => return None,
             (Some(_), true, (all, bad)) => format!("refused {bad} of {}", counted(all, "read")),
         };
-        let paths = self.run.machines.iter().filter_map(|evidence| match &evidence.seen {
+        let paths = self.run.history.machines.iter().filter_map(|evidence| match &evidence.seen {
             Seen::Repaired { path, at_ns } if *at_ns == repaired_ns => Some(format!("`{path}`")),
             _ => None,
         });

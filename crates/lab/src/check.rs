@@ -65,12 +65,11 @@ pub(super) async fn now(lab: &Arc<Lab>, settle: bool) -> Result<Json, Refusal> {
 /// Checks the first `length` bytes of the history.
 fn judge(lab: &Lab, session: &Session, length: u64) -> Result<(Results, String), String> {
     let sent = session.shared().ok().and_then(|shared| shared.sent_so_far());
-    let mut record = read_so_far(&session.folder.join("history.jsonl"), length, sent)?;
+    let mut record = History { sent, ..read_so_far(&session.folder.join("history.jsonl"), length)? };
     checks::early::trust_open_faults(&mut record);
     // A session may have a power loss, but need not.
-    let applies = |name: &str| {
-        name != checks::RECOVERY.name || (checks::RECOVERY.default_mode)(&record.history).is_some()
-    };
+    let applies =
+        |name: &str| name != checks::RECOVERY.name || (checks::RECOVERY.default_mode)(&record).is_some();
     let asked = lab.workload().checks.iter().map(|(name, mode)| (name.as_str(), *mode));
     let asked: Vec<_> = asked.filter(|(name, _)| applies(name)).collect();
     let run = checks::Run::prepared(&mut record);

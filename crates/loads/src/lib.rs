@@ -19,7 +19,6 @@ pub mod log;
 pub mod offsets;
 mod op;
 mod queue;
-mod record;
 pub mod register;
 mod registry;
 mod set;
@@ -34,8 +33,7 @@ pub use inputs::{Inputs, Values};
 pub use load::{Keys, Load, Replica, is_blank};
 pub use lock::WRITE as FENCED_WRITE;
 pub use op::{Effect, OpSpec, Shape};
-pub use record::RunRecord;
-pub use registry::{IMPLIED, LOADS, OF_MAELSTROM, find, guess, names, spec, spec_in};
+pub use registry::{IMPLIED, LOADS, OF_MAELSTROM, find, names, of, spec, spec_in};
 pub use steps::{Action, Step, Style};
 
 pub use self::{

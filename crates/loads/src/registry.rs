@@ -2,6 +2,7 @@
 
 use histories::history::{History, Value};
 
+use crate::custom::Declaration;
 use crate::load::{Load, OTHER};
 use crate::op::{OpSpec, Shape};
 use crate::{
@@ -41,9 +42,15 @@ pub fn find(name: &str) -> Option<&'static Load> {
 /// The loads for which Maelstrom has a workload.
 pub static OF_MAELSTROM: &[&Load] = &[&REGISTER, &SET, &COUNTER, &UNIQUE_IDS, &TXN, &KAFKA, &ECHO];
 
+/// The load of a recorded run.
+pub fn of(history: &History) -> &'static Load {
+    let load = history.declared.load.as_deref().and_then(find).unwrap_or_else(|| guess(history));
+    if load.custom.is_some() { Declaration::recorded(history.declared.custom.as_ref()) } else { load }
+}
+
 /// The likely load of a history that does not name its own: one that has its first change and, if there is a choice, a
 /// check of its name and the form of its first answer.
-pub fn guess(history: &History) -> &'static Load {
+fn guess(history: &History) -> &'static Load {
     let change = history.ops.iter().find(|op| spec(&op.f).mutates());
     let change = change.or_else(|| history.ops.iter().find(|op| op.is_load()));
     let has_change = |load: &Load| change.is_none_or(|op| load.op(&op.f).is_some());

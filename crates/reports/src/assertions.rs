@@ -13,7 +13,7 @@ const WIDTH: usize = 80;
 /// Each assertion once, by kind and message.
 pub(crate) fn rows(run: &Run) -> Vec<AssertionRow> {
     let mut rows = BTreeMap::new();
-    for sighting in &run.assertions.sightings {
+    for sighting in &run.history.assertions.sightings {
         let row = rows.entry((sighting.kind, &sighting.message)).or_insert_with(|| AssertionRow {
             kind: sighting.kind,
             message: sighting.message.clone(),

@@ -25,7 +25,7 @@ impl Results {
         let not_promised = checks::unpromised(run, &checks);
         let mut checks: Vec<CheckRow> = checks.into_iter().map(|checked| check_row(run, checked)).collect();
         let starved = starved(history);
-        let suspension = verdict::suspension(run.suspended_ms());
+        let suspension = verdict::suspension(run.history.suspended_ms());
         if let Some(suspension) = &suspension {
             checks
                 .iter_mut()
@@ -52,17 +52,17 @@ impl Results {
             failures: &facts.failures,
             evidence: &evidence,
             nodes: &nodes,
-            suspended_ms: run.suspended_ms(),
+            suspended_ms: run.history.suspended_ms(),
         }
         .conclude();
         let power = power::row(run, &checks);
         let load = load::row(history, &client_ops, &facts);
         let fsync_tested = machines::is_fsync_tested(history, &faults);
         let mut notes: Vec<String> = checks::right_stops(run).into_iter().map(|stop| stop.sentence).collect();
-        if run.is_simulated && conclusion.verdict == Verdict::Valid {
+        if run.history.declared.simulated && conclusion.verdict == Verdict::Valid {
             notes.insert(0, super::results::SIMULATED.to_owned());
         }
-        let restarted_ms = run.ending.and_then(|ending| ending.restarted_ms);
+        let restarted_ms = run.history.ending.as_ref().and_then(|ending| ending.restarted_ms);
         notes.extend(restarted_ms.filter(|_| conclusion.verdict != Verdict::Valid).map(|ms| {
             format!("at {:.1} s all nodes were killed and started again, as `durability` is required of their disks", ms as f64 / 1e3)
         }));
@@ -118,9 +118,9 @@ impl Results {
                 .collect(),
             power,
             fsync_tested,
-            simulated: run.is_simulated,
+            simulated: run.history.declared.simulated,
             ran_already: !run.backend.has(checks::Capability::Processes),
-            suspended_ms: run.suspended_ms(),
+            suspended_ms: run.history.suspended_ms(),
             bypasses,
             notes,
             workload: facts.workload,
@@ -178,8 +178,9 @@ fn excuse_missing_anomaly(check: &mut CheckRow, but: &str) {
 }
 
 fn check_row(run: &Run, (name, mode, result): Checked) -> CheckRow {
-    let reporters: Vec<&str> = run.maelstrom.into_iter().chain([name.as_str()]).collect();
-    let built_in = checks::find_beside(run.checkers, &name);
+    let reporters: Vec<&str> =
+        run.history.declared.maelstrom.as_deref().into_iter().chain([name.as_str()]).collect();
+    let built_in = checks::find_beside(&run.history.declared.checkers, &name);
     let is_of_assertions = built_in.is_some_and(|check| check.keys_are_assertions);
     let make = if is_of_assertions { violation_row::of_assertion } else { violation_row::row };
     let headline = |kind| match built_in.is_none() && checks::own::is_free(&name) {
@@ -191,7 +192,13 @@ fn check_row(run: &Run, (name, mode, result): Checked) -> CheckRow {
         ..make(run, violation, headline(violation.kind))
     };
     let violations = result.violations.iter().map(row).collect();
-    let own = run.checkers.iter().find(|checker| checker.name == name).map(|checker| &*checker.about);
+    let own = run
+        .history
+        .declared
+        .checkers
+        .iter()
+        .find(|checker| checker.name == name)
+        .map(|checker| &*checker.about);
     CheckRow {
         built_in: built_in.is_some_and(|check| check.yields_name),
         promise: built_in.map(|check| check.about).or(own).unwrap_or_default().to_owned(),
@@ -222,7 +229,7 @@ fn fault_row(run: &Run, client_ops: &[&Op], fault: &Fault) -> FaultRow {
         ended_ms: fault.ended_ns.map(|ended_ns| ended_ns / 1_000_000),
         took_effect: fault.took_effect || unwitnessed,
         evidence: fault.evidence.clone(),
-        machines: machines::of_fault(run.machines, fault.id),
+        machines: machines::of_fault(&run.history.machines, fault.id),
         overlapping_ops: client_ops.iter().filter(overlapping).count() as u64,
         untested: evidence::untested(run, fault),
     }

@@ -41,17 +41,17 @@ pub fn disk_model(run: &Run) -> Option<String> {
     let has_lost_power = was_harmed(run.history, Harm::LosesUnsynced);
     let has_failed =
         |evidence: &MachineEvidence| matches!(evidence.seen, Seen::Disk { failed_syncs: 1.., .. });
-    match run.file_system {
+    match &run.history.declared.file_system {
         None => has_lost_power.then(|| {
             "a power loss undid what was not synced, as on a POSIX file system where, like on ext4, any sync also saves the names \
              of all files"
                 .to_owned()
         }),
-        Some(model) => (has_lost_power || run.machines.iter().any(has_failed)).then(|| {
+        Some(model) => (has_lost_power || run.history.machines.iter().any(has_failed)).then(|| {
             format!(
                 "the disks followed `file-system = \"{}\"`: a name is durable only once its folder is synced, an unsynced append may \
                  hold zeros, `O_DIRECT` is no sync, and a failed sync drops what it should have written",
-                one_line(&clean(model), OUTPUT_WIDTH)
+                one_line(&clean(&model), OUTPUT_WIDTH)
             )
         }),
     }
@@ -142,7 +142,7 @@ pub fn describe(MachineEvidence { node, seen, .. }: &MachineEvidence) -> Option<
 
 /// `versions: A ran initial, then v2 from 3.1 s; B ran initial`, if any node was upgraded.
 pub fn versions(run: &Run) -> Option<String> {
-    let switches = run.machines.iter().filter_map(|evidence| match &evidence.seen {
+    let switches = run.history.machines.iter().filter_map(|evidence| match &evidence.seen {
         Seen::Version { version, at_ms } => Some((evidence.node.as_str(), version.as_str(), *at_ms)),
         _ => None,
     });

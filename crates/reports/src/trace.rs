@@ -9,7 +9,7 @@ use checks::client;
 use histories::history::hash::FastMap;
 use histories::history::sent::{SentWrite, word_of};
 use histories::history::{History, Level, Op, Outcome, Phase, Value};
-use loads::{Effect, Load, RunRecord, Shape, Step, spec};
+use loads::{Effect, Load, Shape, Step, spec};
 
 /// The most messages listed.
 const MAX_MESSAGES: usize = 40;
@@ -28,8 +28,8 @@ struct TraceEvent {
 }
 
 /// Describes what happened to `wanted`, a written value or a key.
-pub fn render(record: &RunRecord, wanted: &str, style: &Style) -> Result<String, String> {
-    let (history, load) = (&record.history, record.load);
+pub fn render(history: &History, wanted: &str, style: &Style) -> Result<String, String> {
+    let load = loads::of(history);
     let written = |op: &Op| load.spec(&op.f).written(&op.value);
     let is_it = |value: &Value| word_of(value.plain().as_bytes()) == word_of(wanted.as_bytes());
     if load.custom.is_some() {

@@ -16,12 +16,13 @@ pub fn row(run: &Run, violation: &Violation, headline: String) -> ViolationRow {
         None => history.delivery(*index).map(delivered_row),
     };
     let named = |name: &String| history.faults.iter().position(|fault| fault.describe() == *name);
-    let of_cause = violation.cause.mistake().and_then(|mistake| run.hints.get(mistake.name()));
+    let of_cause =
+        violation.cause.mistake().and_then(|mistake| run.history.declared.hints.get(mistake.name()));
     let mut row = ViolationRow {
         kind: violation.kind.to_owned(),
         headline,
         timeless: false,
-        hint: of_cause.or(run.hints.get(violation.kind)).cloned(),
+        hint: of_cause.or(run.history.declared.hints.get(violation.kind)).cloned(),
         key: violation.key.clone(),
         assertion: None,
         nodes: violation.nodes.clone(),

@@ -5,7 +5,7 @@ use std::io;
 use std::path::{Path, PathBuf};
 
 use super::trial::Trial;
-use loads::RunRecord;
+use histories::history::reader;
 use reports::results::json_text;
 use reports::shrunk::{self, Shrinking};
 use reports::{junit, page};
@@ -35,7 +35,7 @@ impl SavedWorkload<'_> {
         if let Some(shrinking) = shrinking {
             fs::write(folder.join(shrunk::FILE_NAME), json_text(shrinking))?;
         }
-        let record = RunRecord::read(&folder.join("history.jsonl")).ok();
+        let record = reader::read(&folder.join("history.jsonl")).ok();
         let files = page::RunFiles::read(folder, &kept, record.as_ref());
         fs::write(folder.join("report.html"), page::render(&kept, &files))?;
         Ok(folder.to_owned())

@@ -7,9 +7,9 @@ use serde_json::{Map, Value as Json, json};
 use checks::models::Model;
 use checks::operations::{Judged, Rung};
 use checks::{CheckMode, CheckResult, Verdict};
+use histories::history::History;
 use histories::history::calls::Calls;
 use histories::history::import::Format;
-use loads::RunRecord;
 use reports::page::Findings;
 use reports::results::Failure;
 use reports::style::{Paint, Style};
@@ -25,7 +25,7 @@ pub(in crate::cli) struct FileResults {
     /// The mistakes of the checkers and models whose results are shown.
     pub(super) mistakes: Vec<Failure>,
     /// The run, if it was judged as one.
-    pub(in crate::cli) run: Option<(RunRecord, Results)>,
+    pub(in crate::cli) run: Option<(History, Results)>,
     /// What the checks of operations found.
     pub(in crate::cli) found: Findings,
     /// The operations that these judged, unless they were read as transactions.

@@ -12,8 +12,7 @@ use checks::own::is_free;
 use checks::plain::CheckOptions;
 use checks::{CHECKS, Check, CheckMode, CheckResult, Checked, Run};
 use histories::history::calls::Calls;
-use histories::history::{Durability, History, SentWrites};
-use loads::RunRecord;
+use histories::history::{Durability, History, SentWrites, reader};
 use reports::results::{CheckRow, Failure};
 use reports::style::{Paint, Style};
 use reports::verdict::beside_checks;
@@ -35,13 +34,14 @@ pub(super) fn on_history(
 ) -> Result<(), String> {
     let content = BufReader::with_capacity(1 << 18, file.read()?);
     let sent = SentWrites::beside(&file.recorded_as());
-    let mut record = RunRecord::read_from(content, file.name(), sent).map_err(|error| error.to_string())?;
+    let mut history =
+        History { sent, ..reader::read_from(content, file.name()).map_err(|error| error.to_string())? };
     if let Some(durability) = args.durability.as_deref().and_then(Durability::from_name) {
-        record.history.contract.durability = durability;
+        history.contract.durability = durability;
     }
     let mut programs = args.programs()?;
     let names = [names, &programs.iter().map(|program| program.name.clone()).collect::<Vec<_>>()].concat();
-    let declared = &mut record.observed.declared.checkers;
+    let declared = &mut history.declared.checkers;
     declared.retain(|checker| {
         is_free(&checker.name) && programs.iter().all(|program| program.name != checker.name)
     });
@@ -52,7 +52,7 @@ pub(super) fn on_history(
     let unstarted = declared.clone();
     declared.extend(programs.clone());
 
-    let run = Run::prepared(&mut record);
+    let run = Run::prepared(&mut history);
     let plan = plan(&names, run.history);
     let asked = plan.iter().map(|(name, mode)| (name.as_str(), *mode));
     let programs = Programs { checkers: &programs, budget: &|| args.budget(), logs: None };
@@ -74,8 +74,7 @@ pub(super) fn on_history(
     };
     judged.checks = results.checks.iter().zip(checked).map(json).collect();
     judged.verdict = results.verdict;
-    let history = &record.history;
-    judged.text = show_text(file.name(), history, &results, style, args.verbose) + &pictures;
+    judged.text = show_text(file.name(), &history, &results, style, args.verbose) + &pictures;
     if history.sent.is_none() && !history.lives.is_empty() && history.contract.nodes.len() > 1 {
         notes.push(WITHOUT_MESSAGES.to_owned());
     }

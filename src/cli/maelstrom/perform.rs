@@ -14,7 +14,7 @@ use crate::cli::{EXIT_BROKEN, EXIT_INTERRUPTED};
 use checks::{CheckMode, Verdict};
 use clients::client::maelstrom::Dialect;
 use histories::history::History;
-use loads::RunRecord;
+use histories::history::reader;
 use reports::problems;
 use reports::progress::ProgressMode;
 use reports::results::Results;
@@ -113,8 +113,8 @@ impl<'a> Tester<'a> {
         let ending = ending(&results, interrupted);
         let verdict = if let Ending::Judged(verdict) = ending { verdict } else { Verdict::Unknown };
         // A history that cannot be read is among the failures of the results.
-        let record = RunRecord::read(&folder.history()).unwrap_or_else(|_| History::default().into());
-        let map = results_map::render(&results, verdict, (&record.history, dialect));
+        let record = reader::read(&folder.history()).unwrap_or_else(|_| History::default());
+        let map = results_map::render(&results, verdict, (&record, dialect));
         let text = |style: &Style| {
             let report = table::render(&results, style, self.program.verbose);
             // The map comes first, so that the verdict and its reasons stay on the screen.

@@ -5,9 +5,9 @@ use std::io::{self, BufWriter};
 use std::path::Path;
 use std::time::Duration;
 
+use histories::history::History;
 use histories::history::export::{Target, convert};
 use histories::history::import::Options;
-use loads::RunRecord;
 use output::file;
 use reports::page::{self, RunFiles};
 use reports::results::Results;
@@ -20,7 +20,7 @@ pub const STORE: &str = "store";
 /// has shown.
 pub fn complete(
     folder: &Folder,
-    (results, record): (&Results, &RunRecord),
+    (results, record): (&Results, &History),
     map: &str,
     report: &str,
 ) -> io::Result<()> {

@@ -26,7 +26,8 @@ struct Unsynced<'h> {
 pub fn explain(run: &Run, violation: &Violation) -> Cause {
     let history = run.history;
     let proof: Vec<&Op> = violation.ops.iter().filter_map(|index| history.op(*index)).collect();
-    let Some(last) = proof.iter().max_by_key(|op| op.invoked_ns).filter(|_| !run.machines.is_empty()) else {
+    let Some(last) = proof.iter().max_by_key(|op| op.invoked_ns).filter(|_| !run.history.machines.is_empty())
+    else {
         return Cause::none();
     };
     // That one node forgot a write stays true if others still have it.
@@ -63,7 +64,7 @@ fn unsynced<'h>(run: &Run<'h>, write: &'h Op) -> Vec<Unsynced<'h>> {
         return Vec::new();
     };
     let (word, mut found) = (word(&value), Vec::new());
-    for evidence in run.machines {
+    for evidence in &run.history.machines {
         let Seen::PowerLoss { files, .. } = &evidence.seen else { continue };
         let Some(loss) = history.faults.iter().find(|fault| fault.id == evidence.of_fault) else { continue };
         let is_responsible = match write.node.as_deref() {
@@ -77,7 +78,7 @@ fn unsynced<'h>(run: &Run<'h>, write: &'h Op) -> Vec<Unsynced<'h>> {
             };
             file.synced_ns.is_none_or(|ns| ns < write.end_ns())
                 && file.values.contains(&word)
-                && (!run.has_promises || run.machines.iter().any(is_read))
+                && (run.history.declared.promises.is_none() || run.history.machines.iter().any(is_read))
         };
         if let Some(file) = files.iter().find(has_it).filter(|_| is_responsible) {
             found.push(Unsynced { write, value: value.clone(), node: &evidence.node, file, loss });

@@ -31,12 +31,12 @@ pub const UNREAD: &str = "unread";
 
 /// The check that a run gets without being asked for it, and its mode: a node that has assertions wants them judged.
 pub fn implied<'a>(run: &Run, mut asked: impl Iterator<Item = &'a str>) -> Option<(&'static str, CheckMode)> {
-    let is_implied = run.assertions.are_used() && !asked.any(|name| name == ASSERTIONS.name);
+    let is_implied = run.history.assertions.are_used() && !asked.any(|name| name == ASSERTIONS.name);
     is_implied.then_some((ASSERTIONS.name, CheckMode::Optional))
 }
 
 fn check(run: &Run) -> CheckResult {
-    let Assertions { sightings, gaps } = run.assertions;
+    let Assertions { sightings, gaps } = &run.history.assertions;
     // For each assertion its first failure, and all nodes at which it failed.
     let (mut failed, mut places) = (Vec::<(&Sighting, Vec<&str>)>::new(), FastMap::default());
     for sighting in sightings.iter().filter(|sighting| sighting.is_failure()) {

@@ -102,7 +102,7 @@ pub static CONVERGENCE: Check = Check {
         let of_shard = |shard: &Vec<String>| {
             finals.nodes.iter().map(|(node, _)| *node).filter(|node| is_in(shard, *node)).collect()
         };
-        let mut alike: Vec<Vec<NodeId>> = run.shards.iter().map(of_shard).collect();
+        let mut alike: Vec<Vec<NodeId>> = run.history.declared.shards.iter().map(of_shard).collect();
         if alike.is_empty() {
             alike.push(finals.nodes.iter().map(|(node, _)| *node).collect());
         }
@@ -211,7 +211,9 @@ pub static CONVERGENCE: Check = Check {
 /// The last reads that lack a write on which the replicas have agreed. Each was repeated for as long as replicas may differ.
 fn contradicting_reads(run: &Run, finals: &Finals) -> impl Iterator<Item = ConvergenceViolation> {
     let facts = run.facts();
-    let is_due = run.has_promises && run.ending.is_some() && run.history.converged_ms.is_some();
+    let is_due = run.history.declared.promises.is_some()
+        && run.history.ending.is_some()
+        && run.history.converged_ms.is_some();
     let reads = (0..).zip(&facts.observations).filter(|(_, read)| is_due && read.op.snapshot.is_none());
     let late = reads.filter(|(_, read)| read.asked_ns() > finals.shown_ns(read.node));
     let last: BTreeMap<_, ObservationId> =
@@ -241,8 +243,13 @@ fn late(run: &Run) -> Option<LateAgreement> {
     let over_ns = history.phase_began_ns(Phase::Settle)? + allowed_ms * 1_000_000;
     let shown: Vec<&Op> =
         history.ops.iter().filter(|op| op.snapshot.is_some() && op.invoked_ns >= over_ns).collect();
-    let shard_of =
-        |op: &Op| run.shards.iter().position(|shard| shard.iter().any(|id| op.node.as_deref() == Some(id)));
+    let shard_of = |op: &Op| {
+        run.history
+            .declared
+            .shards
+            .iter()
+            .position(|shard| shard.iter().any(|id| op.node.as_deref() == Some(id)))
+    };
     let differs = |pair: &&[&Op]| {
         pair[0].node != pair[1].node
             && shard_of(pair[0]) == shard_of(pair[1])
@@ -266,7 +273,7 @@ fn may_have_diverged<'h>(run: &Run<'h>, finals: &Finals<'h>) -> Option<&'h str> 
     };
     let differs = |own: &'h Op| !finals.nodes.iter().any(|(_, other)| values(own).eq(values(other)));
     let is_explained = |op: &Op| {
-        run.promises.servers(&op.f) != Servers::Each
+        run.history.promises.servers(&op.f) != Servers::Each
             || refers(op)
             || run.history.faults.iter().any(|fault| fault.overlaps(op.invoked_ns, op.end_ns()))
     };

@@ -133,8 +133,8 @@ impl<'h> Process<'_, 'h> {
             return Some(Finding::Excused);
         }
         // When all nodes start at once in the end, one may give up on a peer as it may at its first start.
-        let restarted_ms = run.ending.and_then(|ending| ending.restarted_ms);
-        let may_stop = run.promises.may_stop.iter().any(|own| own == node)
+        let restarted_ms = run.history.ending.as_ref().and_then(|ending| ending.restarted_ms);
+        let may_stop = run.history.promises.may_stop.iter().any(|own| own == node)
             || is_starting && restarted_ms.is_some_and(|ms| ms <= life.started_ns / 1_000_000);
         let just_before_ns = ended_ns.saturating_sub(REACTS_WITHIN_NS);
         let is_calm = !is_starting && duty.is_calm(just_before_ns) && self.faults().next().is_none();

@@ -50,7 +50,7 @@ fn check(run: &Run) -> CheckResult {
         let first_ns = losses(history, node).next().map_or(u64::MAX, |loss| loss.began_ns);
         has_recovered |= lives.iter().any(|life| life.started_ns > first_ns && has_run(history, node, life));
         let Some((loss, last)) = stopped_by(history, node, lives) else {
-            let last = losses(history, node).last().filter(|_| run.is_crash_state);
+            let last = losses(history, node).last().filter(|_| run.history.declared.crash_state);
             violations.extend(last.and_then(|loss| refusals::of(run, node, loss)));
             continue;
         };
@@ -60,7 +60,8 @@ fn check(run: &Run) -> CheckResult {
             excused += 1;
         } else if has_failed(last) && last.ended_ns.is_some_and(is_after_heal) {
             // It was in the midst of its recovery from the earlier one.
-            let loss = losses(history, node).last().filter(|_| run.is_crash_state).unwrap_or(loss);
+            let loss =
+                losses(history, node).last().filter(|_| run.history.declared.crash_state).unwrap_or(loss);
             violations.push(violation(run, node, loss, last));
         } else {
             doubt.get_or_insert(format!(
@@ -153,7 +154,8 @@ fn violation(run: &Run, node: &str, loss: &Fault, last: &Life) -> Violation {
 }
 
 fn what_was_lost(run: &Run, node: &str, loss: &Fault, log: &str) -> String {
-    let own = run.machines.iter().find(|evidence| evidence.of_fault == loss.id && evidence.node == node);
+    let own =
+        run.history.machines.iter().find(|evidence| evidence.of_fault == loss.id && evidence.node == node);
     let Some(Seen::PowerLoss { files, names, .. }) = own.map(|evidence| &evidence.seen) else {
         return String::new();
     };

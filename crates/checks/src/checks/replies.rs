@@ -24,7 +24,7 @@ pub static REPLIES: Check = Check {
 fn check(run: &Run) -> CheckResult {
     let (mut proofs, mut replies) = (Proofs::new(run.history), 0);
     for op in run.history.ops.iter().filter(|op| op.is_load()) {
-        let mismatch = run.mismatches.get(&op.index);
+        let mismatch = run.history.mismatches.get(&op.index);
         replies += u64::from(op.is_ok() || mismatch.is_some());
         if let Some(why) = mismatch {
             proofs.add(("mismatched-reply", None), &[op], &[], || {

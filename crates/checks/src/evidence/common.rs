@@ -22,7 +22,11 @@ pub(super) fn counting(run: &Run, checked: &[Checked], with_unknown: bool) -> Ve
     let counts = |(_, mode, result): &&Checked| {
         *mode != CheckMode::Reported && (with_unknown || result.verdict != Verdict::Unknown)
     };
-    let of_program = |name: &str| run.checkers.iter().find(|checker| checker.name == name).map(own::check);
-    let known = |(name, ..): &Checked| find_beside(run.checkers, name).cloned().or_else(|| of_program(name));
+    let of_program = |name: &str| {
+        run.history.declared.checkers.iter().find(|checker| checker.name == name).map(own::check)
+    };
+    let known = |(name, ..): &Checked| {
+        find_beside(&run.history.declared.checkers, name).cloned().or_else(|| of_program(name))
+    };
     checked.iter().filter(counts).filter_map(known).collect()
 }

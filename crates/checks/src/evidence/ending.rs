@@ -15,10 +15,10 @@ const OF_CLUSTER: &str = "the final operations are answered";
 
 pub(super) fn entries(run: &Run) -> Vec<Entry> {
     let (history, load) = (run.history, run.load);
-    let Some(ending) = run.ending else {
+    let Some(ref ending) = run.history.ending else {
         let has = |phase| history.phase_began_ns(phase).is_some();
         let why = "the run did not come to the end of its final operations, so what the nodes have kept was not seen";
-        let is_unfinished = run.reads_to_the_end && has(Phase::Main) && !has(Phase::Done);
+        let is_unfinished = run.history.declared.reads_to_the_end && has(Phase::Main) && !has(Phase::Done);
         return Vec::from_iter(is_unfinished.then(|| Entry::new(Because::Heal, OF_CLUSTER, Err(why.into()))));
     };
     let has_acknowledged = |op: &Op| {
@@ -45,7 +45,7 @@ pub(super) fn entries(run: &Run) -> Vec<Entry> {
     };
     // Without an acknowledged change, the entries of the checks say what is missing.
     let finals = if history.ops.iter().any(has_acknowledged) { finals::of(run) } else { Default::default() };
-    finals.into_iter().map(entry).chain(agreement(history, ending)).collect()
+    finals.into_iter().map(entry).chain(agreement(history, &ending)).collect()
 }
 
 /// Replicas that never agreed are left to the checks, which know what the contract allows.

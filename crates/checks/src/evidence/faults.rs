@@ -62,7 +62,7 @@ pub(super) fn entries(run: &Run) -> Vec<Entry> {
         };
         Some(Entry::new(Because::Fault, format!("`{f}` meets the load"), seen))
     };
-    let directed = run.directs_from.map(|first| {
+    let directed = run.history.declared.directs_from.map(|first| {
         let seen = tested()
             .find(|fault| fault.id >= first)
             .map(|it| Vec::from_iter(met(run, it).map(|op| op.index)));
@@ -78,19 +78,29 @@ pub(super) fn entries(run: &Run) -> Vec<Entry> {
             }
         };
         let open = Err(format!("the workload has planned faults `{f}`, but {why}"));
-        run.planned
+        run.history
+            .declared
+            .planned
             .iter()
             .any(|own| own == f)
             .then(|| Entry::new(Because::Fault, format!("`{f}` meets the load"), open))
     };
-    let unfinished = run.cut_short.filter(|_| run.has_promises && run.ending.is_some()).map(|by| {
-        Entry::new(
-            Because::Fault,
-            "the load comes to its end",
-            Err(format!("{by} ended the load before all that was planned had happened")),
-        )
-    });
-    let kinds = faults.iter().map(|(fault, _)| &*fault.f).chain(run.planned.iter().map(String::as_str));
+    let unfinished = run
+        .history
+        .cut_short
+        .as_deref()
+        .filter(|_| run.history.declared.promises.is_some() && run.history.ending.is_some())
+        .map(|by| {
+            Entry::new(
+                Because::Fault,
+                "the load comes to its end",
+                Err(format!("{by} ended the load before all that was planned had happened")),
+            )
+        });
+    let kinds = faults
+        .iter()
+        .map(|(fault, _)| &*fault.f)
+        .chain(run.history.declared.planned.iter().map(String::as_str));
     histories::sorted(kinds)
         .into_iter()
         .filter_map(|f| entry(f).or_else(|| planned(f)))
@@ -115,7 +125,7 @@ fn sentence(first: &Fault, why: Untested, more: usize) -> String {
 
 /// Why `fault` tested nothing, if so.
 pub fn untested(run: &Run, fault: &Fault) -> Option<Untested> {
-    if run.suspensions.iter().any(|suspension| spoils(suspension, fault)) {
+    if run.history.suspensions.iter().any(|suspension| spoils(suspension, fault)) {
         return Some(Untested::Suspended);
     }
     match Harm::of(&fault.f) {
@@ -150,7 +160,7 @@ fn met<'h>(run: &Run<'h>, fault: &Fault) -> Option<&'h Op> {
 
 /// Whether nodes that promise to keep their data on disk may have it where a power loss does not reach.
 fn is_unreached(run: &Run, fault: &Fault) -> bool {
-    let mut own = run.machines.iter().filter(|evidence| evidence.of_fault == fault.id);
+    let mut own = run.history.machines.iter().filter(|evidence| evidence.of_fault == fault.id);
     run.history.contract.durability == Durability::Disk
         && own.any(|it| matches!(it.seen, Seen::Unreached { .. }))
 }
@@ -159,7 +169,7 @@ fn is_unreached(run: &Run, fault: &Fault) -> bool {
 /// does not see it, or have had none in the whole run.
 fn is_unwritten(run: &Run, fault: &Fault) -> bool {
     let (mut has_lost, mut calls) = (false, None);
-    for evidence in run.machines {
+    for evidence in &run.history.machines {
         if let Seen::PowerLoss { writes, syncs, files, names, .. } = &evidence.seen {
             has_lost |= evidence.of_fault == fault.id && !(files.is_empty() && names.is_empty());
             calls = calls.max(Some(*writes.max(syncs)));

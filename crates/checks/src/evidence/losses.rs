@@ -22,7 +22,7 @@ pub(crate) fn looks_for_losses(run: &Run, checked: &[Checked]) -> bool {
 fn finds_losses(run: &Run, check: &Check) -> bool {
     let is_of_store = check.plain.is_none()
         && check.loads == [&loads::REGISTER]
-        && run.checkers.iter().all(|own| own.name != check.name);
+        && run.history.declared.checkers.iter().all(|own| own.name != check.name);
     let notices = |mistake| check.notices.contains(&mistake);
     check.must_see.contains(&Sight::AnswerAfterFault)
         && (!is_of_store || notices(DetectedMistake::LostWrites) || notices(DetectedMistake::DroppedWrites))
@@ -31,7 +31,7 @@ fn finds_losses(run: &Run, check: &Check) -> bool {
 /// `decided`: the checks on which the verdict rests. `None`: they promise nothing of data, or there was none to lose.
 pub(super) fn entry(run: &Run, decided: &[Check]) -> Option<Entry> {
     // A message that was delivered cannot be asked for again.
-    run.ending.filter(|_| run.load.replica != Replica::Deliveries)?;
+    run.history.ending.as_ref().filter(|_| run.load.replica != Replica::Deliveries)?;
     let history = run.history;
     let destructive = history.faults.iter().filter(|fault| fault.took_effect && can_destroy(run, fault));
     let fault = destructive.clone().max_by_key(|fault| fault.ended_ns)?;
@@ -150,7 +150,9 @@ fn can_destroy(run: &Run, fault: &Fault) -> bool {
 /// Whether `op` shows the state in a form that `check` can read.
 fn shows_state(run: &Run, check: &Check, op: &Op) -> bool {
     let (load, spec) = (run.load, run.load.spec(&op.f));
-    let is_model = || run.checkers.iter().any(|own| own.name == check.name && own.role != Role::Checker);
+    let is_model = || {
+        run.history.declared.checkers.iter().any(|own| own.name == check.name && own.role != Role::Checker)
+    };
     match load.custom {
         _ if op.snapshot.is_some() => !is_model(),
         // Where every operation changes something, each answer may tell of the state too.

@@ -18,7 +18,7 @@ pub(super) const OF_A_LOAD: usize = 3;
 pub(super) fn entries(run: &Run) -> Vec<Entry> {
     let (duty, end_ns) = (Duty::outside_faults(run).warming_up_for(0), main_phase(run.history).end);
     let entry = |(f, ops): (&str, Vec<&Op>)| {
-        let by = Some(run.promises.servers(f)).filter(|by| *by != Servers::Nobody)?;
+        let by = Some(run.history.promises.servers(f)).filter(|by| *by != Servers::Nobody)?;
         let is_counted = |op: &&Op| !run.load.spec(f).may_fail && is_at_server(run, op, end_ns);
         let owed = duty.owed(ops.iter().copied().filter(is_counted));
         let nodes = grouped(owed.into_iter(), |op| {

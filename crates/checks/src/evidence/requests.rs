@@ -20,7 +20,7 @@ pub(super) fn entries(run: &Run) -> Vec<Entry> {
     };
     let settle_ns = run.history.phase_began_ns(Phase::Settle).unwrap_or(u64::MAX);
     let entry = |what: &String| {
-        let requests = || run.premises.iter().filter(|request| request.what == *what);
+        let requests = || run.history.declared.premises.iter().filter(|request| request.what == *what);
         let ops = run.history.ops.iter().take_while(|op| op.invoked_ns < settle_ns);
         let sent: Vec<&Op> = ops.filter(|op| requests().any(|request| fits(op, request))).collect();
         let seen = sent.iter().find(|op| op.is_ok()).map(|op| vec![op.index]).ok_or_else(|| {
@@ -31,5 +31,8 @@ pub(super) fn entries(run: &Run) -> Vec<Entry> {
         });
         Entry::new(Because::Premise, what, seen)
     };
-    histories::sorted(run.premises.iter().map(|request| &request.what)).into_iter().map(entry).collect()
+    histories::sorted(run.history.declared.premises.iter().map(|request| &request.what))
+        .into_iter()
+        .map(entry)
+        .collect()
 }

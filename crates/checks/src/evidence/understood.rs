@@ -10,7 +10,7 @@ use histories::history::hash::{FastMap, FastSet};
 use loads::Effect;
 
 pub(super) fn entry(run: &Run) -> Option<Entry> {
-    run.ending?;
+    run.history.ending.as_ref()?;
     let history = run.history;
     let is_read =
         |op: &&Op| op.is_load() && op.key.is_some() && !op.is_ok() && !run.load.spec(&op.f).mutates();

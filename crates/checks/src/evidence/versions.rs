@@ -19,7 +19,7 @@ const INITIAL: &str = "initial";
 type Tenure<'h> = (&'h str, Range<u64>);
 
 pub(super) fn entries(run: &Run) -> Vec<Entry> {
-    let switches = run.machines.iter().filter_map(|evidence| match &evidence.seen {
+    let switches = run.history.machines.iter().filter_map(|evidence| match &evidence.seen {
         Seen::Version { version, at_ms } => Some((&*evidence.node, &**version, *at_ms)),
         _ => None,
     });
@@ -50,7 +50,12 @@ pub(super) fn entries(run: &Run) -> Vec<Entry> {
 
 fn served(run: &Run, version: &str, tenures: &[Tenure]) -> Result<Vec<u64>, String> {
     let history = run.history;
-    if run.ending.is_some_and(|ending| ending.same_versions.iter().any(|same| same == version)) {
+    if run
+        .history
+        .ending
+        .as_ref()
+        .is_some_and(|ending| ending.same_versions.iter().any(|same| same == version))
+    {
         return Err(format!(
             "with the version {version}, nodes have the same command, environment and files as before, so no upgrade was tested; \
              `[versions.{version}]` has to change a variable that these use"
@@ -71,14 +76,14 @@ fn served(run: &Run, version: &str, tenures: &[Tenure]) -> Result<Vec<u64>, Stri
     let own: Vec<&Op> = history.ops.iter().filter(is_own).collect();
     let kinds = grouped(own.iter().copied().filter(|op| op.is_load()), |op| Some(&op.f));
     let is_refused = |(f, ops): &(&&str, &Vec<&Op>)| {
-        let must_succeed = run.promises.servers(f) == Servers::Each && !run.load.spec(f).may_fail;
+        let must_succeed = run.history.promises.servers(f) == Servers::Each && !run.load.spec(f).may_fail;
         must_succeed && ops.len() >= OF_A_LOAD && !ops.iter().any(|op| op.is_ok())
     };
     if let Some((f, ops)) = kinds.iter().find(is_refused) {
         return Err(unseen(format!("it served none of {} operations `{f}`{}", ops.len(), errors(run, ops))));
     }
     // If it owes clients nothing, as a follower may, any answer shows that it works.
-    let owes = kinds.keys().any(|f| run.promises.servers(f) == Servers::Each);
+    let owes = kinds.keys().any(|f| run.history.promises.servers(f) == Servers::Each);
     let answer = own.iter().find(|op| op.is_ok() && (op.is_load() || !owes));
     answer.map(|op| vec![op.index]).ok_or_else(|| {
         unseen(match own.len() {

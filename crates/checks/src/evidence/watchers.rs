@@ -14,7 +14,7 @@ use loads::watch::Watch;
 
 /// `decided`: the checks on which the verdict rests.
 pub(super) fn entry(run: &Run, decided: &[Check]) -> Option<Entry> {
-    run.ending?;
+    run.history.ending.as_ref()?;
     let judges_them = |check: &&Check| {
         check.needs.contains(&Need::Events)
             || crate::find(check.name).is_some_and(|it| it.reads(Replica::Logs))
@@ -54,7 +54,8 @@ pub fn shut_out<'h>(run: &Run<'h>) -> Vec<&'h Op> {
     let is_excused = |op: &Op| {
         op.node.as_ref().is_some_and(|node| {
             history.may_stay_away(node)
-                || is_served(op) && (names_another(op) || run.promises.servers(&op.f) != Servers::Each)
+                || is_served(op)
+                    && (names_another(op) || run.history.promises.servers(&op.f) != Servers::Each)
         })
     };
     let missed = watchers.values().filter(|(op, until_ns)| changed_ns.get(&op.key) > Some(until_ns));

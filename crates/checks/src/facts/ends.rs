@@ -59,7 +59,7 @@ pub fn excuses_end(run: &Run, node: &str, life: &Life) -> bool {
     if run.history.refuses_after_wipe(node, ended_ns) {
         return true;
     }
-    run.machines.iter().filter(|evidence| evidence.node == node).any(|evidence| {
+    run.history.machines.iter().filter(|evidence| evidence.node == node).any(|evidence| {
         let fault = run.history.faults.iter().find(|fault| fault.id == evidence.of_fault);
         fault.is_some_and(|fault| match evidence.seen {
             Seen::CorruptFile { .. } => fault.began_ns < life.started_ns,

@@ -20,7 +20,8 @@ struct Standing {
 
 /// Gives such operations the outcome [`Outcome::Info`], and says so in a remark. Runs that were recorded without `opaque_errors`
 /// keep the rule by which they were judged.
-pub fn note(history: &mut History, load: &Load, opaque_errors: bool) {
+pub fn note(history: &mut History, load: &Load) {
+    let opaque_errors = history.declared.opaque_errors;
     let mut standings: BTreeMap<Arc<str>, Vec<Standing>> = BTreeMap::new();
     for op in &history.ops {
         let says = op.claim.as_ref().filter(|claim| claim.role.is_some());

@@ -50,7 +50,7 @@ impl Subject<'_, '_> {
                     .filter(|_| checker.sees_faults)
                     .map(|it| (it.began_ns, of_fault(run, it)))
                     .collect(),
-                checker.sees_failed_outputs.then_some(run.failed_outputs),
+                checker.sees_failed_outputs.then_some(&run.history.failed_outputs),
             ),
             Subject::Operations(_) => (Vec::new(), None),
         };
@@ -137,7 +137,7 @@ fn of_op<'h>(history: &History, op: &'h Op) -> Line<'h> {
 
 /// It has the members of a [`Line`].
 fn of_fault(run: &Run, fault: &Fault) -> Json {
-    let seen: Vec<_> = run.machines.iter().filter(|evidence| evidence.of_fault == fault.id).collect();
+    let seen: Vec<_> = run.history.machines.iter().filter(|evidence| evidence.of_fault == fault.id).collect();
     json!({
         "index": null, "process": null, "node": null, "f": &*fault.f, "key": null,
         "input": { "label": fault.label, "target": fault.target, "links": fault.links() },

@@ -5,7 +5,7 @@ use serde_json::{Value as Json, json};
 use super::*;
 use crate::Verdict;
 use histories::history::calls::Calls;
-use loads::RunRecord;
+use histories::history::{History, reader};
 
 /// Two writes of `k1`, of which the second times out, a read of it, a probe, and a write of `k2` that never returns.
 const HISTORY: &str = r#"
@@ -19,8 +19,8 @@ const HISTORY: &str = r#"
 {"index":7,"time":80,"type":"invoke","process":1,"f":"write","key":"k2","value":3,"node":"A"}
 "#;
 
-fn record() -> RunRecord {
-    RunRecord::read_from(HISTORY.trim_start().as_bytes(), Path::new("history.jsonl"), None).unwrap()
+fn record() -> History {
+    reader::read_from(HISTORY.trim_start().as_bytes(), Path::new("history.jsonl")).unwrap()
 }
 
 fn lines(subject: Subject) -> Vec<Json> {
@@ -31,14 +31,14 @@ fn lines(subject: Subject) -> Vec<Json> {
 
 fn judged(printed: &str) -> Result<CheckResult, String> {
     let record = record();
-    let run = Run::new(&record.history);
+    let run = Run::new(&record);
     Answer::parse(printed.as_bytes(), Subject::Run(&run)).map(|answer| answer.into_result(Subject::Run(&run)))
 }
 
 #[test]
 fn a_line_pairs_an_invocation_with_its_completion_and_an_unknown_outcome_has_no_end() {
     let record = record();
-    let of_run = lines(Subject::Run(&Run::new(&record.history)));
+    let of_run = lines(Subject::Run(&Run::new(&record)));
     let members = |lines: &[Json], names: &[&str]| -> Json {
         lines.iter().map(|line| names.iter().map(|name| line[name].clone()).collect::<Json>()).collect()
     };
@@ -56,7 +56,7 @@ fn a_line_pairs_an_invocation_with_its_completion_and_an_unknown_outcome_has_no_
         members(&of_run[1..3], &["node", "output", "invoked_ns", "returned_ns", "error"]),
         json!([["B", null, 30, null, "timed out"], ["A", 1, 40, 50, null]])
     );
-    let foreign = lines(Subject::Operations(&Calls::from_history(&record.history).unwrap()));
+    let foreign = lines(Subject::Operations(&Calls::from_history(&record).unwrap()));
     assert_eq!(members(&foreign, &common), members(&of_run, &common));
     assert_eq!(
         members(&foreign[1..3], &["output", "invoked_ns", "returned_ns"]),
@@ -124,8 +124,8 @@ fn each_mistake_in_an_answer_is_named() {
 #[test]
 fn a_checker_that_passes_everything_is_not_believed_if_nothing_succeeded() {
     let mut record = record();
-    record.history.ops.retain(|op| !op.is_ok());
-    let (run, calls) = (Run::new(&record.history), Calls::from_history(&record.history).unwrap());
+    record.ops.retain(|op| !op.is_ok());
+    let (run, calls) = (Run::new(&record), Calls::from_history(&record).unwrap());
     let result =
         |subject| Answer::parse(br#"{"judged":9,"violations":[]}"#, subject).unwrap().into_result(subject);
     assert_eq!(confirmed(&run, &Checker::default(), result(Subject::Run(&run))).verdict, Verdict::Unknown);

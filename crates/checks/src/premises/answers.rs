@@ -36,10 +36,10 @@ impl<'r, 'h> Record<'r, 'h> {
         let across = |loss: String| format!("what it found reaches across {loss}");
         let others = || membership::others(history).filter(|node| run.copies().may_hold_data(node));
         match *premise {
-            Premise::AsPlanned => Some(but(&format!("the reason may be that {}", run.doubt?))),
+            Premise::AsPlanned => Some(but(&format!("the reason may be that {}", run.history.doubt.as_deref()?))),
             // While the harness stands still so do all links and clients, but the nodes' clocks and all deadlines go on.
             Premise::Timely => {
-                let ended_ns = run.suspensions.last()?.ended_ns;
+                let ended_ns = run.history.suspensions.last()?.ended_ns;
                 let first_ns = ops(history, violation).map(|op| op.invoked_ns).min().unwrap_or(0);
                 (first_ns < ended_ns.saturating_add(AFTERMATH_NS)).then(|| {
                     format!(

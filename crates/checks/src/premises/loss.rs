@@ -42,7 +42,7 @@ impl Missing {
             written_ns,
             write,
             is_final,
-            ignores_kills: is_level || run.maelstrom.is_some(),
+            ignores_kills: is_level || run.history.declared.maelstrom.is_some(),
         }
     }
 

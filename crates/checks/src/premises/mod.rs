@@ -30,7 +30,7 @@ impl Check {
         let history = run.history;
         let end_ns = ops(history, violation).filter_map(|op| op.returned_ns).max().unwrap_or(u64::MAX);
         let has_restarts = || history.lives.keys().any(|node| history.restarted_between(node, 0, end_ns));
-        let is_listed = run.checkers.iter().all(|own| own.name != self.name)
+        let is_listed = run.history.declared.checkers.iter().all(|own| own.name != self.name)
             && TIMELESS.split_whitespace().any(|kind| kind == violation.kind);
         self.timeless || is_listed && (history.contract.durability == Durability::Disk || !has_restarts())
     }

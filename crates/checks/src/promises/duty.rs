@@ -137,7 +137,7 @@ impl<'h> Duty<'h> {
 fn over_ns(run: &Run, fault: &Fault) -> u64 {
     let (history, ended_ns) = (run.history, fault.ended_ns.unwrap_or(u64::MAX));
     let was_only_slow = |node: &str| {
-        let mut own = run.machines.iter().filter(|it| it.of_fault == fault.id && it.node == node);
+        let mut own = run.history.machines.iter().filter(|it| it.of_fault == fault.id && it.node == node);
         !own.any(|it| matches!(it.seen, Seen::Disk { failed_syncs, refused_writes, .. } if failed_syncs + refused_writes > 0))
     };
     let of_node = |node: &str| match Harm::of(&fault.f) {

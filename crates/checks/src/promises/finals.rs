@@ -49,7 +49,7 @@ pub fn of<'h>(run: &Run<'h>) -> Finals<'h> {
         let is_change = op.probed().is_some() || spec.changes(op.input()) && spec.effect != Effect::Takes;
         // What one node has done for all of them, as a drain, the others may refuse.
         let is_for_all = is_change && load.custom.is_some() && op.is_load();
-        let node = match run.promises.servers(performed(op)) {
+        let node = match run.history.promises.servers(performed(op)) {
             Servers::Nobody => continue,
             Servers::Each if !is_for_all => op.node.as_deref(),
             _ => None,
@@ -68,8 +68,9 @@ pub fn of<'h>(run: &Run<'h>) -> Finals<'h> {
         let known = last.entry(node).or_insert(op);
         *known = std::cmp::max_by_key(*known, op, |op| (!op.is_ok(), op.index));
     }
-    let is_repaired =
-        |node| run.machines.iter().any(|it| it.node == node && matches!(it.seen, Seen::Repaired { .. }));
+    let is_repaired = |node| {
+        run.history.machines.iter().any(|it| it.node == node && matches!(it.seen, Seen::Repaired { .. }))
+    };
     last.retain(|node, _| node.is_none_or(|node| !history.may_stay_away(node) || is_repaired(node)));
     last.into_iter()
         .map(|(node, op)| (node, if op.outcome == Outcome::Ok { Ok(op) } else { Err(op) }))

@@ -9,7 +9,7 @@ use histories::history::{Durability, Impact};
 
 /// Phrases that follow "Not promised:".
 pub fn unpromised(run: &Run, checked: &[Checked]) -> Vec<String> {
-    let (history, promises, mut all) = (run.history, run.promises, Vec::new());
+    let (history, promises, mut all) = (run.history, &run.history.promises, Vec::new());
     let mode = |name: &str| {
         checked.iter().find(|it| it.0 == name && it.2.verdict != Verdict::Unknown).map(|it| it.1)
     };
@@ -51,7 +51,7 @@ pub fn unpromised(run: &Run, checked: &[Checked]) -> Vec<String> {
     if promises.may_diverge && has_ends {
         all.push("agreement on a killed node's last writes".to_owned());
     }
-    let was_restarted = run.ending.is_some_and(|ending| ending.restarted_ms.is_some());
+    let was_restarted = run.history.ending.as_ref().is_some_and(|ending| ending.restarted_ms.is_some());
     if history.contract.durability != Durability::Disk {
         all.push("data on disk".to_owned());
     } else if has_ends && !evidence::looks_for_losses(run, checked) {
@@ -59,7 +59,7 @@ pub fn unpromised(run: &Run, checked: &[Checked]) -> Vec<String> {
     } else if holds("durability")
         && !was_restarted
         && run.backend.has(Capability::Processes)
-        && !run.is_crash_state
+        && !run.history.declared.crash_state
     {
         all.push("data after a restart of all nodes".to_owned());
     }

@@ -3,7 +3,7 @@
 use std::path::Path;
 
 use checks::{CheckMode, Run, Verdict, assertions, early, judge};
-use loads::RunRecord;
+use histories::history::reader;
 use reports::page::{self, RunFiles};
 use reports::{Results, RunFacts, Style, junit, table};
 use serde_json::json;
@@ -75,7 +75,7 @@ fn it_needs_no_configuration_and_leaves_other_runs_alone() {
 fn a_failure_is_proved_early_unless_the_workload_allows_it() {
     let text = seen(history("disk"), (50, "A"), "always", "x", Some(false)).text();
     let proved = [None, Some(("assertions", CheckMode::Reported))].map(|asked| {
-        let record = RunRecord::read_from(text.as_bytes(), Path::new("h"), None).unwrap();
+        let record = reader::read_from(text.as_bytes(), Path::new("h")).unwrap();
         early::proved(asked, &early::Awaited::default(), record).first().map(|proved| proved.kind)
     });
     assert_eq!(proved, [Some("assertion-failed"), None]);

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::path::Path;
 
 use checks::{Run, Verdict, find};
-use loads::RunRecord;
+use histories::history::reader;
 use proptest::prelude::*;
 
 use crate::chat::{Chat, chat};
@@ -31,7 +31,7 @@ fn fewer_messages_than_the_load_asks_for_are_not_valid() {
             .all_got(20, got)
             .text()
             .replace(r#""contract":"#, &format!(r#""messages":{asked},"contract":"#));
-        let mut record = RunRecord::read_from(text.as_bytes(), Path::new("h"), None).unwrap();
+        let mut record = reader::read_from(text.as_bytes(), Path::new("h")).unwrap();
         find("any-order").unwrap().judge(&Run::prepared(&mut record)).verdict
     };
     assert_eq!(verdict(2, &["a", "b"]), Verdict::Valid);

@@ -3,7 +3,7 @@
 use std::path::Path;
 
 use checks::{CheckMode, Run, Verdict, judge};
-use loads::RunRecord;
+use histories::history::reader;
 use reports::{Results, RunFacts, junit};
 use serde_json::json;
 
@@ -75,8 +75,8 @@ impl Case {
 
     fn results(&self) -> Results {
         let text = self.0.text();
-        let mut record = RunRecord::read_from(text.as_bytes(), Path::new("h"), None).unwrap();
-        record.history.asked =
+        let mut record = reader::read_from(text.as_bytes(), Path::new("h")).unwrap();
+        record.asked =
             self.1.iter().map(|(name, mode)| ((*name).to_owned(), mode.name().to_owned())).collect();
         let run = Run::prepared(&mut record);
         Results::build(&run, judge(self.1.iter().copied(), &run), RunFacts::default())

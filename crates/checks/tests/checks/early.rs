@@ -5,8 +5,8 @@ use std::process::Command;
 
 use checks::early::{Awaited, Proved, proved};
 use checks::{CheckMode, Run, Verdict, judge};
+use histories::history::{History, reader};
 use histories::seed::Rng;
-use loads::RunRecord;
 use reports::results::Results;
 
 use crate::sim::{lww, quorum};
@@ -23,8 +23,8 @@ const OF_LWW: [&str; 7] = [
 ];
 const OF_QUORUM: [&str; 5] = ["convergence", "quorum", "leader", "durability", "linearizability"];
 
-fn record(text: &str) -> RunRecord {
-    RunRecord::read_from(text.as_bytes(), Path::new("so-far.jsonl"), None).unwrap()
+fn record(text: &str) -> History {
+    reader::read_from(text.as_bytes(), Path::new("so-far.jsonl")).unwrap()
 }
 
 /// Judges `cuts` beginnings of the main phase of a history, and returns the first proof. `name`: for a failure.
@@ -102,7 +102,7 @@ fn the_same_holds_for_a_corpus_of_real_runs() {
     let (mut runs, mut told) = (0, 0);
     while let Some(folder) = folders.pop() {
         if let Ok(text) = std::fs::read_to_string(folder.join("history.jsonl")) {
-            let asked = record(&text).history.asked;
+            let asked = record(&text).asked;
             let asked: Vec<_> =
                 asked.iter().map(|(name, mode)| (&**name, CheckMode::from_name(mode).unwrap())).collect();
             told += usize::from(first_proof(&folder.display().to_string(), &text, &asked, 6).is_some());

@@ -237,7 +237,7 @@ fn a_deposed_leader_may_drop_its_watcher_if_the_new_one_has_one() {
         // The next attempt at B is never answered.
         let mut record =
             subscribe(build, "B", &["invoke"], 60).promising(json!({"serves": [{"by": "leader"}]})).record();
-        record.history.unsubscribed.insert(record.history.ops[0].process, 5_000_000);
+        record.unsubscribed.insert(record.ops[0].process, 5_000_000);
         evidence::shut_out(&Run::prepared(&mut record)).len()
     };
     assert_eq!([count("ok"), count("fail")], [0, 2]);

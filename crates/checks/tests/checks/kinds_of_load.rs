@@ -1,7 +1,7 @@
 //! Runs of the loads with compare-and-set, counters, queues and banks, as far as a run differs from other histories.
 
 use checks::{CheckMode, Run, Verdict, judge};
-use loads::RunRecord;
+use histories::history::reader;
 
 use crate::build::{Build, history};
 
@@ -156,7 +156,7 @@ fn the_recorded_kind_of_load_counts_and_only_without_it_is_it_guessed() {
     let build = run(&[["add", "2", "ok", "2"], ["read", "null", "ok", "[2]"]]);
     let kind = |declared: &str| {
         let text = build.text().replacen(r#"{"contract""#, &format!(r#"{{{declared}"contract""#), 1);
-        let mut record = RunRecord::read_from(text.as_bytes(), "h".as_ref(), None).unwrap();
+        let mut record = reader::read_from(text.as_bytes(), "h".as_ref()).unwrap();
         Run::prepared(&mut record).load.name
     };
     assert_eq!(kind(r#""load":"counter","#), "counter");

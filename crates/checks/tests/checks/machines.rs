@@ -4,7 +4,7 @@ use std::path::Path;
 
 use checks::{CheckMode, CheckResult, Run, Verdict, judge};
 use histories::history::Durability;
-use loads::RunRecord;
+use histories::history::reader;
 use reports::results::{Failure, Untested};
 use reports::{Results, RunFacts};
 
@@ -42,7 +42,7 @@ impl Build {
     }
 
     pub fn judged(&self, check: &str) -> CheckResult {
-        let mut record = RunRecord::read_from(self.text().as_bytes(), Path::new("h"), None).unwrap();
+        let mut record = reader::read_from(self.text().as_bytes(), Path::new("h")).unwrap();
         judge([(check, CheckMode::Required)], &Run::prepared(&mut record)).remove(0).2
     }
 }
@@ -217,7 +217,7 @@ impl Build {
 
     /// The results of a run without checks.
     fn results(&self, failures: Vec<Failure>) -> Results {
-        let mut record = RunRecord::read_from(self.text().as_bytes(), Path::new("h"), None).unwrap();
+        let mut record = reader::read_from(self.text().as_bytes(), Path::new("h")).unwrap();
         let facts = RunFacts { failures, ..RunFacts::default() };
         Results::build(&Run::prepared(&mut record), Vec::new(), facts)
     }

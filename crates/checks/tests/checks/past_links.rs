@@ -30,10 +30,9 @@ fn noted(build: &Build) -> History {
     prepared(build.parse())
 }
 
-fn prepared(history: History) -> History {
-    let mut record = history.into();
-    Run::prepared(&mut record);
-    record.history
+fn prepared(mut history: History) -> History {
+    Run::prepared(&mut history);
+    history
 }
 
 #[test]

@@ -3,7 +3,7 @@
 use std::path::Path;
 
 use checks::{CheckMode, Run, Verdict, judge};
-use loads::RunRecord;
+use histories::history::reader;
 use reports::{Results, RunFacts};
 
 use crate::build::Build;
@@ -58,7 +58,7 @@ fn ends(build: Build, f: &str) -> Build {
 /// The verdict by `linearizability`, and the sentence that says what was right.
 fn told(build: Build) -> (Verdict, Option<String>) {
     let text = build.event(9_900, "phase", None, "\"done\"").text();
-    let mut record = RunRecord::read_from(text.as_bytes(), Path::new("h"), None).unwrap();
+    let mut record = reader::read_from(text.as_bytes(), Path::new("h")).unwrap();
     let run = Run::prepared(&mut record);
     let checked = judge([("linearizability", CheckMode::Required)], &run);
     let results = Results::build(&run, checked, RunFacts::default());

@@ -3,12 +3,10 @@
 //! On disk it has one JSON object per line (`history.jsonl`, see `docs/reference/history-format.md`). In memory it is a [`History`], with
 //! invocations and completions paired, and the processes, faults and phases of the run.
 
-#[doc(hidden)]
 pub mod assertion;
 pub mod calls;
 pub mod checker;
 mod contract;
-#[doc(hidden)]
 pub mod ending;
 pub mod event;
 pub mod excerpts;

@@ -5,13 +5,17 @@ use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 
+use super::assertion::Assertions;
 pub use super::contract::{Agreement, Contract, Durability, Phase, Sessions, Settled, Tie};
-use super::ending::PROBE;
+use super::ending::{Ending, PROBE};
 use super::event::{Number, Value, Version};
 use super::impact::Impact;
-use super::machine::Harm;
-use super::nemesis::Evidence;
+use super::machine::{Harm, MachineEvidence};
+use super::nemesis::{Declared, Evidence};
+use super::promises::Promises;
+use super::routed::Goals;
 use super::sent::SentWrites;
+use super::suspended::Suspension;
 
 /// The most answers that were not understood of which a history keeps the text.
 pub const MAX_NOT_UNDERSTOOD: usize = 1000;
@@ -412,7 +416,7 @@ pub struct Spelling {
 /// Keys, each with the answer to its read.
 pub type RefusedKeys = BTreeMap<Arc<str>, Arc<str>>;
 
-/// A complete history.
+/// The whole record of a run: its operations, and all that the harness was told and has observed.
 #[derive(Clone, Debug, Default)]
 pub struct History {
     /// The declared guarantees.
@@ -464,6 +468,32 @@ pub struct History {
     pub declined: BTreeSet<u64>,
     /// Values that a node had in its log, but not as committed, when it showed this, by the index of the operation.
     pub uncommitted: BTreeMap<u64, Vec<Value>>,
+    /// What the workload has declared, besides the contract and the checks.
+    pub declared: Declared,
+    /// What the system was allowed, and what it owed.
+    pub promises: Promises,
+    /// What faults did to the machines of nodes.
+    pub machines: Vec<MachineEvidence>,
+    /// When the harness stood still before the last answer was in, in order.
+    pub suspensions: Vec<Suspension>,
+    /// What nodes reported of the assertions inside them.
+    pub assertions: Assertions,
+    /// When the last wait for watchers ended (ns), and how.
+    pub watched: Option<(u64, Settled)>,
+    /// How the final operations ended; `None`: the run did not end with them.
+    pub ending: Option<Ending>,
+    /// Why a violation may be the doing of the harness or of its hosts.
+    pub doubt: Option<String>,
+    /// What has ended the load before its time.
+    pub cut_short: Option<String>,
+    /// How a reply answers something else than was asked, by the index of the operation.
+    pub mismatches: BTreeMap<u64, String>,
+    /// What clients have returned for operations that did not succeed, by their index.
+    pub failed_outputs: BTreeMap<u64, serde_json::Value>,
+    /// The indices of the writes under a lock that a client program may have failed by itself.
+    pub unconfirmed: BTreeSet<u64>,
+    /// The indices of the operations that ended with a refusal that the protocol names.
+    pub refusals: BTreeSet<u64>,
 }
 
 impl History {
@@ -476,6 +506,16 @@ impl History {
     pub fn delivery(&self, index: u64) -> Option<&Delivery> {
         let at = self.deliveries.binary_search_by_key(&index, |delivery| delivery.index);
         at.ok().map(|at| &self.deliveries[at])
+    }
+
+    /// The figures that the run must reach. Older runs have them among their messages.
+    pub fn goals(&self) -> Goals {
+        self.declared.goals.or_else(|| Some(self.sent.as_ref()?.routed()?.goals)).unwrap_or_default()
+    }
+
+    /// How long the harness stood still in all.
+    pub fn suspended_ms(&self) -> u64 {
+        self.suspensions.iter().map(|suspension| suspension.ms).fold(0, u64::saturating_add)
     }
 
     /// When `phase` began, ns.

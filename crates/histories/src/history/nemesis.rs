@@ -102,7 +102,6 @@ pub struct Run {
 }
 
 /// A single request of a workload. Of those with the same `what`, one has to succeed.
-#[doc(hidden)]
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Premise {
     pub what: String,
@@ -113,15 +112,13 @@ pub struct Premise {
     pub value: Option<String>,
 }
 
-/// The members of the first event that [`Run`] has no place for. Older histories lack them.
+/// What the first event says of the load and the setting. Older histories lack members.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct Declared {
     /// The name of the kind of load.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub load: Option<String>,
     /// The operations of a custom load, as its workload declares them.
-    #[doc(hidden)]
     #[serde(skip_serializing_if = "Option::is_none")]
     pub custom: Option<serde_json::Value>,
     /// The figures that the run must reach.
@@ -134,54 +131,42 @@ pub struct Declared {
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub from_flags: bool,
     /// Whether `harness crash` has put the history together, from a recorded run and the recovery of one of its states.
-    #[doc(hidden)]
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub crash_state: bool,
     /// Whether the cluster ran already, so that the history has nothing of its processes and links.
-    #[doc(hidden)]
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub ran_already: bool,
     /// Whether its time was simulated.
-    #[doc(hidden)]
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub simulated: bool,
     /// Whether the run was to end with final operations at each node, whatever its load.
-    #[doc(hidden)]
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub reads_to_the_end: bool,
     /// How many messages the load had to broadcast.
-    #[doc(hidden)]
     #[serde(skip_serializing_if = "Option::is_none")]
     pub messages: Option<u64>,
     /// The single requests that set up its scenario.
-    #[doc(hidden)]
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub premises: Vec<Premise>,
     /// The kinds of fault that `[chaos]` and the director were given. Each has to happen.
-    #[doc(hidden)]
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub planned: Vec<String>,
-    /// Older histories have none.
-    #[doc(hidden)]
+    /// As recorded. [`History::promises`](super::History::promises) has them for older runs too.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub promises: Option<super::promises::Promises>,
     /// The number of a director's first fault, in histories without `planned`.
-    #[doc(hidden)]
     #[serde(skip_serializing_if = "Option::is_none")]
     pub directs_from: Option<u64>,
     /// Whether a client program performed the operations.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub client_program: bool,
     /// What watchers are promised, by its name in `load.delivery`, if the run had any.
-    #[doc(hidden)]
     #[serde(skip_serializing_if = "Option::is_none")]
     pub delivery: Option<String>,
     /// The model of the disks, by its name in `cluster.file-system`, unless it is the default.
-    #[doc(hidden)]
     #[serde(skip_serializing_if = "Option::is_none")]
     pub file_system: Option<String>,
     /// Whether the words of an error say nothing of an operation's outcome. In older runs they do.
-    #[doc(hidden)]
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub opaque_errors: bool,
     /// The nodes of each shard, which need to agree only with each other. Empty: all nodes hold all data.

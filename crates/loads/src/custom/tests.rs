@@ -2,10 +2,11 @@ use std::collections::BTreeSet;
 use std::path::Path;
 
 use histories::history::Outcome;
+use histories::history::reader;
 use serde_json::{Value as Json, json};
 
 use super::*;
-use crate::{Generator, Invoke, RunRecord, Settings, Turn};
+use crate::{Generator, Invoke, Settings, Turn};
 
 fn declaration(operations: &[(&str, Draw)]) -> Declaration {
     let each = |(name, input): &(&str, Draw)| Operation { input: input.clone(), ..Operation::named(name) };
@@ -101,10 +102,10 @@ fn a_history_keeps_inputs_and_outputs_whatever_the_names() {
         format!("{event}\n")
     };
     let text: String = events.into_iter().enumerate().map(line).collect();
-    let record = RunRecord::read_from(text.as_bytes(), Path::new("history.jsonl"), None).unwrap();
-    assert_eq!((record.load.custom, record.history.ops.len()), (Some(&declared), cases.len()));
-    assert!(crate::spec_in(record.load, "read").mutates());
-    for (op, (f, (input, output))) in record.history.ops.iter().zip(cases) {
+    let record = reader::read_from(text.as_bytes(), Path::new("history.jsonl")).unwrap();
+    assert_eq!((crate::of(&record).custom, record.ops.len()), (Some(&declared), cases.len()));
+    assert!(crate::spec_in(crate::of(&record), "read").mutates());
+    for (op, (f, (input, output))) in record.ops.iter().zip(cases) {
         assert_eq!((&op.input().to_json(), &op.output().to_json()), (input, output), "{f}");
         assert_eq!(op.shown_entries(), [], "{f}");
     }

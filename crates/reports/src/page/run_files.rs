@@ -11,7 +11,7 @@ use crate::Results;
 use crate::shrunk::{self, Shrinking};
 use histories::history::sent::MESSAGES_FILE_NAME;
 use histories::history::{History, excerpts};
-use loads::{Load, RunRecord};
+use loads::Load;
 
 /// Maximum number of bytes shown per log.
 const LOG_BYTES: u64 = 192 << 10;
@@ -28,8 +28,6 @@ pub struct RunFiles<'a> {
     pub history: Option<&'a History>,
     /// The kind of load of that history; `None`: the default one.
     pub load: Option<&'static Load>,
-    /// The workload of Maelstrom's that the nodes were asked in, if any.
-    pub maelstrom: Option<&'a str>,
     /// The nodes' logs, in the workload's order.
     pub logs: Vec<NodeLog>,
     /// The workload as it was run, in TOML.
@@ -45,13 +43,12 @@ pub struct RunFiles<'a> {
 
 impl<'a> RunFiles<'a> {
     /// Reads the files in a run's `folder`. Unreadable files are treated as missing.
-    pub fn read(folder: &Path, results: &Results, record: Option<&'a RunRecord>) -> Self {
+    pub fn read(folder: &Path, results: &Results, history: Option<&'a History>) -> Self {
         let nodes: Vec<&str> = results.nodes.iter().map(|node| node.id.as_str()).collect();
-        let (history, load) = record.map(|record| (&record.history, record.load)).unzip();
+        let load = history.map(loads::of);
         RunFiles {
             history,
             load,
-            maelstrom: record.and_then(|record| record.observed.declared.maelstrom.as_deref()),
             logs: logs(folder, &nodes, &moments_ms(results, history, load)),
             workload: head(&folder.join("workload.toml")).ok(),
             messages: messages(folder, &nodes).unwrap_or_default(),

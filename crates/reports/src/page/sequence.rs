@@ -118,7 +118,8 @@ fn events<'a>(results: &'a Results, files: &RunFiles<'a>, window: &Range<f64>) -
 fn row(ms: f64, event: &Event<'_>, nodes: &[&str], files: &RunFiles<'_>) -> Row {
     let load = files.load.unwrap_or(loads::LOADS[0]);
     // The history has a broadcast as an addition to a set with a key, of which the nodes know nothing.
-    let is_of_broadcasts = files.maelstrom == Some(BROADCAST);
+    let is_of_broadcasts =
+        files.history.is_some_and(|it| it.declared.maelstrom.as_deref() == Some(BROADCAST));
     let asked =
         |op: &Op| if is_of_broadcasts && load.spec(&op.f).mutates() { BROADCAST } else { &*op.f }.to_owned();
     let column = |node: Option<&str>| nodes.iter().position(|known| Some(*known) == node).map(|at| at + 1);

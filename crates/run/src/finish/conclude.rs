@@ -12,7 +12,7 @@ use crate::options::Options;
 use checks::{Checked, Need};
 use cluster::sandbox::{Isolation, walk};
 use histories::history::History;
-use loads::RunRecord;
+use histories::history::reader;
 use output::{disk, file};
 use reports::build::RunFacts;
 use reports::results::{Failure, IsolationRow, Results, Versions};
@@ -35,11 +35,11 @@ pub(crate) fn check(
     (workload, options, folder): (&Workload, &Options, &Folder),
     (started, began): (SystemTime, Instant),
     mut outcome: Outcome,
-) -> (RunRecord, Results) {
+) -> (History, Results) {
     memory::release();
     let mut record = read_record(folder, &mut outcome);
     memory::release();
-    limits::add_file_size_failures(&mut record.history, &workload.cluster.limits, &mut outcome.exceeded);
+    limits::add_file_size_failures(&mut record, &workload.cluster.limits, &mut outcome.exceeded);
     // Exceeded limits come first: they are probably the cause of the others.
     outcome.failures.splice(..0, std::mem::take(&mut outcome.exceeded));
     // Whatever else went wrong probably followed from it.
@@ -53,7 +53,7 @@ pub(crate) fn check(
     let is_trusted = !outcome.is_program_broken;
     let leaderless = outcome.leaderless.take().filter(|_| is_trusted);
     // An assertion that has failed is a violation however far the run came.
-    let has_assertions = record.observed.assertions.are_used();
+    let has_assertions = record.assertions.are_used();
     let promised = |name: &str| match leaderless {
         _ if outcome.void.is_some() => false,
         _ if has_assertions && name == checks::ASSERTIONS.name => true,
@@ -82,7 +82,7 @@ pub(crate) fn check(
 }
 
 /// Writes the reports, and adds to `results` what fails. The largest comes first, so that the others can tell of it.
-pub(crate) fn report(folder: &Folder, record: &RunRecord, results: &mut Results) {
+pub(crate) fn report(folder: &Folder, record: &History, results: &mut Results) {
     let page = page::render(results, &page::RunFiles::read(folder.root(), results, Some(record)));
     let mut write = |path: PathBuf, text: &dyn Fn(&Results) -> String| {
         let Err(error) = file::replace(&path, &secrets::mask_known(&text(results))) else { return };
@@ -100,10 +100,10 @@ fn full_disk(what: String) -> Failure {
     Failure { what, disk_full: true, ..Failure::default() }
 }
 
-fn read_record(folder: &Folder, outcome: &mut Outcome) -> RunRecord {
-    RunRecord::read(&folder.history()).unwrap_or_else(|error| {
+fn read_record(folder: &Folder, outcome: &mut Outcome) -> History {
+    reader::read(&folder.history()).unwrap_or_else(|error| {
         outcome.fail(format!("the history cannot be read back: {error}"));
-        History::default().into()
+        History::default()
     })
 }
 

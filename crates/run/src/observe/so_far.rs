@@ -5,20 +5,19 @@ use std::io::{BufReader, Read as _};
 use std::path::Path;
 
 use histories::history::recorder::Recorder;
-use histories::history::sent::SentWrites;
-use loads::RunRecord;
+use histories::history::{History, reader};
 
 /// The first `length` bytes of the history at `path`, which is still being written.
 ///
 /// # Errors
 /// It cannot be read.
-pub fn read_so_far(path: &Path, length: u64, sent: Option<SentWrites>) -> Result<RunRecord, String> {
+pub fn read_so_far(path: &Path, length: u64) -> Result<History, String> {
     let file = File::open(path).map_err(|error| format!("{}: {error}", path.display()))?;
-    RunRecord::read_from(BufReader::new(file.take(length)), path, sent).map_err(|error| error.to_string())
+    reader::read_from(BufReader::new(file.take(length)), path).map_err(|error| error.to_string())
 }
 
 /// All that `recorder` has been given. `None`: it cannot be read.
-pub(crate) fn recorded(recorder: &Recorder) -> Option<RunRecord> {
+pub(crate) fn recorded(recorder: &Recorder) -> Option<History> {
     recorder.flush();
-    read_so_far(recorder.path(), recorder.written().bytes, None).ok()
+    read_so_far(recorder.path(), recorder.written().bytes).ok()
 }

@@ -33,9 +33,9 @@ use crate::start::launch;
 use crate::start::libraries;
 use crate::start::started::{SetupError, System};
 use clients::load::Plan;
+use histories::history::History;
 use histories::history::Phase;
 use histories::history::nemesis::{Edge, Event, Evidence, FaultChange};
-use loads::RunRecord;
 use reports::results::{Failure, Results};
 use workload::Workload;
 
@@ -269,11 +269,11 @@ impl<'a> Rig<'a> {
     ///
     /// # Errors
     /// It cannot be written.
-    pub fn judge(&self, history: &str) -> io::Result<(RunRecord, Results)> {
+    pub fn judge(&self, history: &str) -> io::Result<(History, Results)> {
         self.judge_in(&self.desk, history)
     }
 
-    fn judge_in(&self, folder: &Folder, history: &str) -> io::Result<(RunRecord, Results)> {
+    fn judge_in(&self, folder: &Folder, history: &str) -> io::Result<(History, Results)> {
         std::fs::write(folder.history(), history)?;
         let outcome = Outcome { load: Some(Default::default()), ..Outcome::default() };
         Ok(conclude::check(

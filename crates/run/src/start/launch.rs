@@ -393,28 +393,30 @@ pub(crate) fn record_contract(
         checks: workload.checks.iter().map(|(name, mode)| (name.clone(), mode.name().to_owned())).collect(),
         harness: env!("CARGO_PKG_VERSION").to_owned(),
     };
-    let mut declared = Declared::default();
-    declared.load = Some(workload.load.kind.name.to_owned());
-    declared.custom = workload.load.kind.custom.map(|custom| custom.to_json());
-    declared.goals =
-        workload.client.maelstrom.as_ref().map(|spec| spec.goals).filter(|it| *it != Default::default());
-    declared.maelstrom = workload.client.maelstrom.as_ref().map(|spec| spec.dialect.name().to_owned());
+    let maelstrom = workload.client.maelstrom.as_ref();
+    let mut declared = Declared {
+        load: Some(workload.load.kind.name.to_owned()),
+        custom: workload.load.kind.custom.map(|custom| custom.to_json()),
+        goals: maelstrom.map(|spec| spec.goals).filter(|it| *it != Default::default()),
+        maelstrom: maelstrom.map(|spec| spec.dialect.name().to_owned()),
+        ran_already: !workload.offer().has(Capability::Processes),
+        reads_to_the_end: true,
+        messages: workload.load.messages,
+        from_flags: workload.is_from_flags,
+        client_program: protocol.is_program(),
+        checkers: workload.checkers.clone(),
+        delivery: (protocol.is_program() && workload.load.subscribers > 0)
+            .then(|| workload.load.delivery.to_string()),
+        file_system: Some(workload.cluster.file_system)
+            .filter(|model| *model != tracer::FileSystem::default())
+            .map(|model| model.name().to_owned()),
+        opaque_errors: true,
+        promises: Some(workload.promised()),
+        shards: workload.shards(),
+        hints: workload.hints.clone(),
+        ..Declared::default()
+    };
     add(&mut declared);
-    declared.ran_already = !workload.offer().has(Capability::Processes);
-    declared.reads_to_the_end = true;
-    declared.messages = workload.load.messages;
-    declared.from_flags = workload.is_from_flags;
-    declared.client_program = protocol.is_program();
-    declared.checkers.clone_from(&workload.checkers);
-    declared.delivery = (declared.client_program && workload.load.subscribers > 0)
-        .then(|| workload.load.delivery.to_string());
-    declared.file_system = Some(workload.cluster.file_system)
-        .filter(|model| *model != tracer::FileSystem::default())
-        .map(|model| model.name().to_owned());
-    declared.opaque_errors = true;
-    declared.promises = Some(workload.promised());
-    declared.shards = workload.shards();
-    declared.hints.clone_from(&workload.hints);
     recorder.begin(&run, &declared);
 }
 

@@ -12,7 +12,7 @@ use crate::hunt::{Schedule, table, time};
 use crate::kind::ViolationKind;
 use crate::trial::Trials;
 use checks::Copies;
-use loads::RunRecord;
+use histories::history::reader;
 use run::drive::stage::Stage;
 use run::engine::{Finished, run_controlled};
 use run::interrupt::Interrupt;
@@ -83,8 +83,8 @@ pub fn whole_runs(
         return Err(format!("the system fails without any crash, as `harness run` shows ({kind})"));
     }
     if target.is_none() {
-        let record = RunRecord::read(&folder.history()).map_err(|error| error.to_string())?;
-        let copies = Copies::of(&record.history);
+        let record = reader::read(&folder.history()).map_err(|error| error.to_string())?;
+        let copies = Copies::of(&record);
         let holder =
             nodes.iter().find(|other| copies.holds_data(other) && !nodes.members.spare.contains(other));
         if let Some(holder) = holder.filter(|holder| *holder != node) {

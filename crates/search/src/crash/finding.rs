@@ -52,7 +52,7 @@ struct Retry<'a> {
 impl Failed {
     /// The state whose recovery shows the violation. A new write is judged only after the next crash, but may be wrong before it.
     pub fn shown(&self) -> &State {
-        let history = life::read(&self.history).map(|record| record.history).unwrap_or_default();
+        let history = life::read(&self.history).unwrap_or_default();
         let is_earlier = |index: &u64| history.op(*index).is_some_and(|op| op.end_ns() <= self.state.time());
         let Symptom { kind, proof, .. } = &self.symptom;
         let is_own = kind.check == "recovery" || proof.is_empty() || !proof.iter().all(is_earlier);

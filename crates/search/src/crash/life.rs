@@ -11,8 +11,8 @@ use super::commands::Output;
 use super::places::Call;
 use super::transcript::Transcript;
 use clients::load::Plan;
+use histories::history::reader;
 use histories::history::{History, Phase};
-use loads::RunRecord;
 use run::rig::Lived;
 use workload::Workload;
 
@@ -97,8 +97,8 @@ pub struct State {
 
 /// # Errors
 /// It is no history.
-pub fn read(text: &str) -> Result<RunRecord, String> {
-    RunRecord::read_from(text.as_bytes(), "history.jsonl".as_ref(), None).map_err(|error| error.to_string())
+pub fn read(text: &str) -> Result<History, String> {
+    reader::read_from(text.as_bytes(), "history.jsonl".as_ref()).map_err(|error| error.to_string())
 }
 
 impl Life {

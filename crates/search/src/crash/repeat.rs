@@ -77,7 +77,7 @@ impl Case<'_> {
     }
 
     fn read(self) -> io::Result<History> {
-        life::read(self.history).map(|record| record.history).map_err(io::Error::other)
+        life::read(self.history).map_err(io::Error::other)
     }
 
     fn proof(self, history: &History) -> Vec<Op> {

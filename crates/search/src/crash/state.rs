@@ -96,7 +96,7 @@ impl Tester<'_> {
         self.on((crash.files(&state.lost), is_in_place), watch, |rig, start| {
             rig.recover(Restart {
                 start,
-                before: (&text, &before.history),
+                before: (&text, &before),
                 epoch: life.epoch,
                 loss: (state.course != Course::Kill).then(|| crash.evidence(&state.lost)),
                 boot_id: life.boot_id.clone(),
@@ -114,8 +114,7 @@ impl Tester<'_> {
             (Life::transcript(&Origin::Recovery(state.clone()), lived), lived.has_written);
         // A write that was taken is judged after the next crash: it came too late for the final reads.
         let text = if has_written { transcript.0.until_done().text() } else { transcript.0.text() };
-        let (record, results) = self.rig.judge(&text).map_err(|error| error.to_string())?;
-        let history = record.history;
+        let (history, results) = self.rig.judge(&text).map_err(|error| error.to_string())?;
         let healed_ns = history.phase_began_ns(Phase::Heal).unwrap_or(0);
         let mut asked = history.ops.iter().filter(|op| op.invoked_ns >= healed_ns).peekable();
         let first_error = asked.peek().map(|op| op.error.clone().unwrap_or_default());

@@ -79,20 +79,20 @@ impl<'a> Tester<'a> {
         if let Some(point) = lived.recording.points.iter().find(|point| point.moment == Moment::Stop) {
             transcript = transcript.until(point.at.saturating_duration_since(epoch).as_nanos() as u64);
         }
-        let (history, unready) =
-            (life::read(&transcript.text())?.history, lived.unready.as_ref().map(rig::told));
+        let (history, unready) = (life::read(&transcript.text())?, lived.unready.as_ref().map(rig::told));
         Ok((Life::new((origin, lived), (transcript, epoch), &history, &subject.workload), unready))
     }
 
     /// A node that fails without any crash would fail in every state, and the crash would be blamed.
     pub fn must_work(&self, run: &Life) -> Result<(), String> {
         let (record, results) = self.rig.judge(&run.transcript.text()).map_err(|error| error.to_string())?;
-        if let Some(Symptom { kind, story, .. }) = Symptom::of(&results, &record.history) {
+        if let Some(Symptom { kind, story, .. }) = Symptom::of(&results, &record) {
             return Err(format!(
                 "the node fails without any crash, as `harness run` shows ({kind}): {story}"
             ));
         }
-        let changes = record.history.ops.iter().filter(|op| record.load.is_change(op));
+        let load = loads::of(&record);
+        let changes = record.ops.iter().filter(|op| load.is_change(op));
         match (changes.clone().any(|op| op.is_ok()), changes.filter_map(|op| op.error.as_deref()).next()) {
             (true, _) => Ok(()),
             (false, Some(error)) => {

@@ -106,7 +106,8 @@ impl Worker<'_> {
             Some(_) => state.printed().len(),
             None => {
                 let record = life::read(&state.before().text())?;
-                record.history.ops.iter().filter(|op| op.is_ok() && record.load.is_change(op)).count()
+                let load = loads::of(&record);
+                record.ops.iter().filter(|op| op.is_ok() && load.is_change(op)).count()
             }
         };
         if self.search.progress().frontier.is_new(files, acknowledged) {

@@ -6,8 +6,8 @@ use crate::kind::ViolationKind;
 use crate::trial::Trial;
 use checks::evidence::{self, Because};
 use checks::{CheckMode, Copies, Verdict};
+use histories::history::reader;
 use histories::history::{History, Maintenance};
-use loads::RunRecord;
 use reports::results::Results;
 use reports::verdict::{EXIT_INVALID, EXIT_UNKNOWN, EXIT_VALID};
 use workload::PlainWorkload;
@@ -56,10 +56,10 @@ impl Outcome {
                 tried.assertions.insert(row.message.clone(), u64::from(is_covered));
             }
         }
-        let record = trial.folder().and_then(|folder| RunRecord::read(&folder.join("history.jsonl")).ok());
-        record.iter().for_each(|record| count_faults(workload, &record.history, &mut tried));
+        let record = trial.folder().and_then(|folder| reader::read(&folder.join("history.jsonl")).ok());
+        record.iter().for_each(|record| count_faults(workload, &record, &mut tried));
         if let (Some(record), Ok(results), 1..) = (&record, &trial.results, tried.valid + tried.invalid) {
-            count_tests(results, &record.history, &mut tried);
+            count_tests(results, &record, &mut tried);
         }
         Outcome { trial, kinds, states: record.as_ref().map(states::of).unwrap_or_default(), tried }
     }

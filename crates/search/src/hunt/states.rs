@@ -5,9 +5,9 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use histories::history::History;
 use histories::history::{Fault, Impact, Op, Outcome, Phase};
 use histories::seed::Rng;
-use loads::RunRecord;
 
 /// Nodes that are more terms behind the newest are not told apart.
 const MAX_TERMS_BEHIND: u64 = 2;
@@ -34,8 +34,8 @@ enum Event<'a> {
 }
 
 /// A number for each distinct state, which is the same in every process.
-pub fn of(record: &RunRecord) -> Vec<u64> {
-    let (history, kind) = (&record.history, record.load);
+pub fn of(history: &History) -> Vec<u64> {
+    let kind = loads::of(history);
     let is_write = |op: &Op| kind.spec(&op.f).mutates();
     let began_ns = history.phase_began_ns(Phase::Main).unwrap_or_default();
     let mut events: Vec<(u64, Event<'_>)> = Vec::new();
@@ -75,7 +75,7 @@ pub fn of(record: &RunRecord) -> Vec<u64> {
             states.insert((anonymous(&nodes), outcome));
         }
     }
-    let held = record.observed.assertions.sightings.iter().filter(|sighting| sighting.holds == Some(true));
+    let held = history.assertions.sightings.iter().filter(|sighting| sighting.holds == Some(true));
     let held: BTreeSet<&str> = held.map(|sighting| sighting.message.as_str()).collect();
     let states = states.iter().map(|state| format!("{state:?}"));
     let assertions = held.iter().map(|message| format!("assertion {message}"));

@@ -46,7 +46,7 @@ fn an_assertion_is_a_new_state_when_it_is_first_true_at_any_node() {
             )
         };
         let text: String = seen.iter().enumerate().map(line).collect();
-        states::of(&loads::RunRecord::read_from(text.as_bytes(), "h".as_ref(), None).unwrap())
+        states::of(&reader::read_from(text.as_bytes(), "h".as_ref()).unwrap())
     };
     let mut corpus = Corpus::default();
     let runs: [&[_]; 4] = [

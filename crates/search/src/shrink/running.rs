@@ -357,7 +357,6 @@ fn extent(plan: &Plan) -> Extent {
 mod tests {
     use super::*;
     use checks::{CheckMode, Run};
-    use loads::RunRecord;
     use reports::RunFacts;
 
     /// The results of a run in which A reports these events.
@@ -368,7 +367,7 @@ mod tests {
             ) + "\n"
         };
         let text: String = events.iter().enumerate().map(line).collect();
-        let mut record = RunRecord::read_from(text.as_bytes(), Path::new("h"), None).unwrap();
+        let mut record = histories::history::reader::read_from(text.as_bytes(), Path::new("h")).unwrap();
         let run = Run::prepared(&mut record);
         Results::build(&run, checks::judge([("assertions", CheckMode::Required)], &run), RunFacts::default())
     }

@@ -43,13 +43,15 @@ pub static SERVICE: Check = Check {
 };
 
 fn check(run: &Run) -> CheckResult {
-    let (history, promises, mut proofs) = (run.history, run.promises, Proofs::new(run.history));
+    let (history, promises, mut proofs) = (run.history, &run.history.promises, Proofs::new(run.history));
     let duty = Duty::outside_faults(run);
     let end_ns = main_phase(history).end;
     let owed = duty.owed(history.ops.iter().filter(|op| op.is_load() && is_at_server(run, op, end_ns)));
     // A machine that keeps a node from its CPU is a fault too.
     let is_failure = |op: &Op| {
-        !may_end_so(run, op) && !run.refusals.contains(&op.index) && (!has_waited(op) || had_cpu(history, op))
+        !may_end_so(run, op)
+            && !run.history.refusals.contains(&op.index)
+            && (!has_waited(op) || had_cpu(history, op))
     };
     let rule = "although no fault was in force, and that was no refusal that the protocol names";
     judge_each(run, (&owed, promises.may_fail), is_failure, ("failed", rule), &mut proofs);
@@ -93,9 +95,11 @@ fn judge<'h>(run: &Run<'h>, service: &Service, proofs: &mut Proofs<'h>) -> Vec<&
         let mut windows = of_majorities(&reach, history, 1);
         // Nobody takes the place of a leader that the workload names.
         let has = |window: &Window, node: &str| reach.names(window.group).contains(&node);
-        windows.retain(|window| run.promises.leader.as_ref().is_none_or(|leader| has(window, leader)));
+        windows
+            .retain(|window| run.history.promises.leader.as_ref().is_none_or(|leader| has(window, leader)));
         let counts = |op: &&Op| op.is_ok() || owed.binary_search_by_key(&op.index, |it| it.index).is_ok();
-        let of_leader = asked.iter().copied().filter(|op| run.promises.servers(&op.f) == Servers::Leader);
+        let of_leader =
+            asked.iter().copied().filter(|op| run.history.promises.servers(&op.f) == Servers::Leader);
         // Reads that succeed do not make up for changes that fail.
         let (changes, reads): (Vec<&Op>, _) = of_leader.filter(counts).partition(|op| run.load.is_change(op));
         for (window, ops) in windows.iter().flat_map(|window| [(window, &changes), (window, &reads)]) {
@@ -111,9 +115,10 @@ fn judge<'h>(run: &Run<'h>, service: &Service, proofs: &mut Proofs<'h>) -> Vec<&
         rule = "although each node of a connected majority promises to serve";
     }
     let is_failure = |op: &Op| {
-        !may_end_so(run, op) && (service.by == Servers::Each || run.promises.servers(&op.f) == Servers::Each)
+        !may_end_so(run, op)
+            && (service.by == Servers::Each || run.history.promises.servers(&op.f) == Servers::Each)
     };
-    judge_each(run, (&owed, run.promises.may_fail), is_failure, ("unserved", rule), proofs);
+    judge_each(run, (&owed, run.history.promises.may_fail), is_failure, ("unserved", rule), proofs);
     owed
 }
 
@@ -203,13 +208,16 @@ fn judge_outages<'h>(
 fn leads(run: &Run, op: &Op) -> bool {
     let earlier = &run.history.ops[..run.history.ops.partition_point(|it| it.index < op.index)];
     let status = || earlier.iter().rfind(|it| &*it.f == "status" && it.node == op.node);
-    op.node.as_deref().is_none_or(|node| run.promises.leader.as_deref() == Some(node))
+    op.node.as_deref().is_none_or(|node| run.history.promises.leader.as_deref() == Some(node))
         || status().is_some_and(|it| it.is_ok() && it.claim.as_ref().is_some_and(|claim| claim.leads()))
 }
 
 /// What a node still fails when its time to recover is over. Whatever else it has not served leaves the evidence open.
 fn judge_finals<'h>(run: &Run<'h>, duty: &Duty, proofs: &mut Proofs<'h>) {
-    if run.ending.is_none() || run.history.unfinished().is_some() || run.promises.may_fail >= 1.0 {
+    if run.history.ending.is_none()
+        || run.history.unfinished().is_some()
+        || run.history.promises.may_fail >= 1.0
+    {
         return;
     }
     let heal_ns = main_phase(run.history).end.saturating_add(recovery_ns(run.history));

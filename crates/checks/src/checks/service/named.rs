@@ -73,7 +73,7 @@ fn served(run: &Run) -> CheckResult {
         |op: &Op| op.returned_ns.and_then(|ns| duty.holds(op.node.as_deref(), op.invoked_ns, ns)).is_some();
     // The rest of a load that was ended early, as by `--fail-fast`, might have had a success.
     let has = |phase| history.phase_began_ns(phase).is_some();
-    let is_whole = !has(Phase::Main) || has(Phase::Settle) || run.is_crash_state;
+    let is_whole = !has(Phase::Main) || has(Phase::Settle) || run.history.declared.crash_state;
     let kinds = grouped(load.iter().copied(), |op| Some(&op.f));
     for (f, ops) in kinds.iter().filter(|(_, ops)| !ops.iter().any(|op| op.is_ok())) {
         let is_refusal =

@@ -176,7 +176,7 @@ impl OrderLevel {
         let unheard = told.clone() + ", so most of what was asked of the group was not put to the test";
         let stalled = facts.stalled();
         let taken = history.ops.iter().filter(|op| op.is_ok()).count() as u64;
-        let too_few = run.messages.filter(|asked| taken < *asked).map(|asked| {
+        let too_few = run.history.declared.messages.filter(|asked| taken < *asked).map(|asked| {
             format!("the nodes took only {taken} of the {asked} `messages` of [load]; a longer `duration` gives them more time")
         });
         let unknown = unknown

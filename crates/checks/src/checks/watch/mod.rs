@@ -106,7 +106,7 @@ fn check(run: &Run) -> CheckResult {
     let history = run.history;
     // An earlier wait is of no use if the load went on afterwards.
     let healed_ns = history.phase_began_ns(Phase::Heal).unwrap_or(u64::MAX);
-    let wait = run.watched.filter(|(ended_ns, _)| *ended_ns >= healed_ns);
+    let wait = run.history.watched.filter(|(ended_ns, _)| *ended_ns >= healed_ns);
     let due_ns = wait.map_or(0, |(ended_ns, how)| {
         ended_ns.saturating_sub((how.unchanged_ms / 2).max(how.look_ms).saturating_mul(1_000_000))
     });

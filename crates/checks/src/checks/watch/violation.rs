@@ -31,7 +31,7 @@ struct Telling<'t, 'h> {
 
 pub fn of(run: &Run, key: &Key, anomaly: &Anomaly) -> Violation {
     let history = run.history;
-    let waited_ms = run.watched.map_or(0, |(_, how)| how.unchanged_ms);
+    let waited_ms = run.history.watched.map_or(0, |(_, how)| how.unchanged_ms);
     let mut telling = Telling { history, waited_ms, key, ops: Vec::new(), nodes: Vec::new() };
     let story = telling.story(anomaly);
     let ops = histories::sorted(telling.ops);

@@ -4,7 +4,6 @@ use std::path::Path;
 
 use checks::{CHECKS, Check, CheckResult, Verdict, find};
 use histories::history::{History, reader};
-use loads::RunRecord;
 use loads::register::REGISTER;
 
 use crate::events;
@@ -179,8 +178,8 @@ impl Build {
     }
 
     /// The history with all else that a run records, which [`Build::parse`] drops.
-    pub fn record(&self) -> RunRecord {
-        RunRecord::read_from(self.text().as_bytes(), Path::new("by-hand.jsonl"), None).unwrap()
+    pub fn record(&self) -> History {
+        reader::read_from(self.text().as_bytes(), Path::new("by-hand.jsonl")).unwrap()
     }
 
     pub fn judge(&self, check: &str) -> CheckResult {

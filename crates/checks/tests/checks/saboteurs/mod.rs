@@ -100,8 +100,7 @@ fn results(history: &History, checks: &[&str]) -> Results {
     let implied = CHECKS.iter().filter(|check| check.is_of_every_run && !checks.contains(&check.name));
     let asked: Vec<_> = required.chain(implied.map(|check| (check.name, CheckMode::Optional))).collect();
     history.asked = asked.iter().map(|(check, mode)| (check.to_string(), mode.to_string())).collect();
-    let mut record = history.into();
-    let run = Run::prepared(&mut record);
+    let run = Run::prepared(&mut history);
     let checked = judge(asked, &run);
     Results::build(&run, checked, RunFacts::default())
 }

@@ -7,7 +7,7 @@ use std::collections::BTreeSet;
 use std::path::Path;
 
 use checks::{CheckMode, CheckResult, Run, Verdict, judge, watchers_owed};
-use loads::RunRecord;
+use histories::history::{History, reader};
 use loads::watch::{Promise, Watch};
 use serde_json::{Value as Json, json};
 
@@ -81,8 +81,8 @@ impl Lines {
         self.add(json!({"process": "node", "type": "info", "f": "unsubscribed", "value": null, "node": "A", "subscriber": process}));
     }
 
-    fn record(&self) -> RunRecord {
-        RunRecord::read_from(self.text.as_bytes(), Path::new("h.jsonl"), None).unwrap()
+    fn record(&self) -> History {
+        reader::read_from(self.text.as_bytes(), Path::new("h.jsonl")).unwrap()
     }
 
     fn judge(&self) -> CheckResult {

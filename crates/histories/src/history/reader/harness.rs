@@ -7,24 +7,66 @@ use serde_json::{Value as Json, json};
 
 use super::line::{Names, RunLine};
 use super::problem::Problem;
-use crate::history::assertion::{self, Assertions, Gap, Sighting};
+use crate::history::assertion::{self, Gap, Sighting};
 use crate::history::contract::Settled;
-use crate::history::machine::MachineEvidence;
+use crate::history::ending::{self, Ending};
+use crate::history::machine::{self, MachineEvidence};
 use crate::history::model::{Fault, History, Life, Logged, Starved};
 use crate::history::nemesis::{Declared, Edge, Event, Evidence, FaultChange};
 use crate::history::printed::{FORBIDDEN, ForbiddenLine};
-use crate::history::suspended::Suspension;
+use crate::history::suspended::{self, Suspension};
 
+/// Adds an event of the harness. An observation in another form is taken for another tool's event of that name, and ignored.
 pub(super) fn add(history: &mut History, names: &mut Names, line: &RunLine) -> Result<(), Problem> {
-    let time = line.time;
+    let (time, value) = (line.time, line.members.value.to_json());
     let node = line.name("node", line.members.node, names)?;
-    if &*line.f == FORBIDDEN {
-        // Anything else is another tool's event of the same name.
-        let found = ForbiddenLine::deserialize(line.members.value.to_json()).ok().zip(node);
-        history.logged.extend(found.map(|(found, node)| found.logged_by(node)));
-        return Ok(());
+    match &*line.f {
+        FORBIDDEN => {
+            let found = ForbiddenLine::deserialize(value).ok().zip(node);
+            history.logged.extend(found.map(|(found, node)| found.logged_by(node)));
+        }
+        machine::EVENT => history.machines.extend(MachineEvidence::deserialize(value).ok()),
+        suspended::EVENT => {
+            let found = Suspension::deserialize(value).ok();
+            history.suspensions.extend(found.map(|found| Suspension { ended_ns: time, ..found }));
+        }
+        assertion::EVENT => {
+            let found = Sighting::deserialize(value).ok().zip(node);
+            let seen = found.map(|(found, node)| Sighting { node: node.to_string(), seen_ns: time, ..found });
+            history.assertions.sightings.extend(seen);
+        }
+        assertion::GAP_EVENT => {
+            let found = Gap::deserialize(value).ok().zip(node);
+            history.assertions.gaps.extend(found.map(|(gap, node)| Gap { node: node.to_string(), ..gap }));
+        }
+        ending::EVENT => history.ending = Ending::deserialize(value).ok(),
+        "watched" => history.watched = Settled::deserialize(value).ok().map(|how| (time, how)),
+        "doubt" => {
+            history.doubt.get_or_insert_with(|| value.as_str().unwrap_or("the run is in doubt").to_owned());
+        }
+        "cut-short" => history.cut_short = value.as_str().map(str::to_owned),
+        "failed-output" => {
+            history.failed_outputs.extend(value["of"].as_u64().map(|of| (of, value["output"].clone())));
+        }
+        f => {
+            // The fault of that name declares nothing.
+            if f == "run" && value.get("fault").is_none() {
+                history.declared = Declared::deserialize(&value).unwrap_or_default();
+            }
+            return event(f, value)?.map_or(Ok(()), |event| add_event(history, names, line, event, node));
+        }
     }
-    let Some(event) = event(&line.f, line.members.value.to_json())? else { return Ok(()) };
+    Ok(())
+}
+
+fn add_event(
+    history: &mut History,
+    names: &mut Names,
+    line: &RunLine,
+    event: Event,
+    node: Option<Arc<str>>,
+) -> Result<(), Problem> {
+    let time = line.time;
     match (event, node) {
         (Event::Run(run), _) => (history.contract, history.asked) = (run.contract, run.checks),
         (Event::Phase(phase), _) => history.begin_phase(phase, time),
@@ -74,40 +116,6 @@ pub(super) fn add(history: &mut History, names: &mut Names, line: &RunLine) -> R
         }
     }
     Ok(())
-}
-
-/// `None`: it is another tool's event of the same name, which is ignored like all unknown ones.
-pub(super) fn machine_evidence(line: &RunLine) -> Option<MachineEvidence> {
-    MachineEvidence::deserialize(line.members.value.to_json()).ok()
-}
-
-/// `None`: as for [`machine_evidence`].
-pub(super) fn suspension(line: &RunLine) -> Option<Suspension> {
-    let suspension = Suspension::deserialize(line.members.value.to_json()).ok()?;
-    Some(Suspension { ended_ns: line.time, ..suspension })
-}
-
-/// An event of another form is taken for another tool's, and ignored.
-pub(super) fn add_assertion(all: &mut Assertions, names: &mut Names, line: &RunLine) -> Result<(), Problem> {
-    let Some(node) = line.name("node", line.members.node, names)? else { return Ok(()) };
-    let (node, value) = (node.to_string(), line.members.value.to_json());
-    if &*line.f == assertion::EVENT {
-        let sighting = Sighting::deserialize(value).ok();
-        all.sightings.extend(sighting.map(|sighting| Sighting { node, seen_ns: line.time, ..sighting }));
-    } else {
-        all.gaps.extend(Gap::deserialize(value).ok().map(|gap| Gap { node, ..gap }));
-    }
-    Ok(())
-}
-
-/// `None`: as for [`machine_evidence`].
-pub(super) fn watched(line: &RunLine) -> Option<(u64, Settled)> {
-    Some((line.time, Settled::deserialize(line.members.value.to_json()).ok()?))
-}
-
-/// Members of another form are taken for another tool's, and ignored.
-pub(super) fn declared(line: &RunLine) -> Declared {
-    Declared::deserialize(line.members.value.to_json()).unwrap_or_default()
 }
 
 /// The process of `node` that ended.

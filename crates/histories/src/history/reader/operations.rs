@@ -1,14 +1,16 @@
 //! The events of clients, paired into operations.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use super::line::{Names, RunLine};
+use super::older;
 use super::problem::Problem;
+use crate::history::CUSTOM_LOAD;
 use crate::history::event::{Number, Version};
 use crate::history::model::{Claim, Entry, Held, History, MAX_NOT_UNDERSTOOD, Op, Outcome};
 use crate::history::open::{Invoked, OpenOps, Unpaired};
-use crate::history::routed::{MISMATCH, MISMATCHED};
+use crate::history::routed::MISMATCHED;
 use crate::history::spelling::Detector;
 use crate::history::syntax::json::Token;
 use crate::history::syntax::line::Details;
@@ -24,12 +26,7 @@ pub const STALE_TOKEN: &str = "stale-token";
 pub(super) struct Operations {
     /// Invocations that await completion, each with its index in [`History::ops`].
     pending: OpenOps<usize>,
-    /// Whether the load is a custom one.
-    pub(super) is_custom: bool,
     pub(super) versions: Detector,
-    pub(super) mismatches: BTreeMap<u64, String>,
-    pub(super) unconfirmed: BTreeSet<u64>,
-    pub(super) refusals: BTreeSet<u64>,
 }
 
 impl Operations {
@@ -90,7 +87,9 @@ impl Operations {
         (op.end_index, op.returned_ns, op.outcome) = (Some(line.index), Some(line.time), outcome);
         match (outcome, &*line.f, value.items()) {
             (Outcome::Ok, "snapshot", _) => op.snapshot = Some(Arc::new(snapshot(value, names)?)),
-            (Outcome::Ok, ..) if self.is_custom => op.succeed_as_given(value.to_value()),
+            (Outcome::Ok, ..) if history.declared.load.as_deref() == Some(CUSTOM_LOAD) => {
+                op.succeed_as_given(value.to_value())
+            }
             (Outcome::Ok, "history", Some(shown)) => {
                 op.entries = Some(Arc::new(shown.map(entry).collect::<Result<_, _>>()?));
             }
@@ -123,34 +122,30 @@ impl Operations {
         op.claim = claim(line, details.claim, names)?;
         op.error = line.name("error", details.error, names)?;
         let (index, counts) = (op.index, op.is_ok() || &*line.f == "snapshot");
-        let mismatch = if op.is_ok() { None } else { mismatch(line, details.fields, op.error.as_deref())? };
+        let mut mismatch = None;
+        if !op.is_ok() {
+            let [how] = details.fields.pick([MISMATCHED]).unwrap_or_default();
+            mismatch = line
+                .text(MISMATCHED, how)?
+                .map(String::from)
+                .or_else(|| older::mismatch(op.error.as_deref()));
+        }
         if op.outcome == Outcome::Fail {
             let [unconfirmed, refusal] = details.fields.pick([UNCONFIRMED, REFUSAL]).unwrap_or_default();
-            self.unconfirmed.extend((!unconfirmed.is_null()).then_some(index));
-            self.refusals.extend((!refusal.is_null()).then_some(index));
+            history.unconfirmed.extend((!unconfirmed.is_null()).then_some(index));
+            history.refusals.extend((!refusal.is_null()).then_some(index));
         }
         if let Some(raw) = line.text("raw", details.raw)? {
             let end = if history.not_understood.len() < MAX_NOT_UNDERSTOOD { raw.len() } else { 0 };
             history.not_understood.insert(index, Arc::from(&raw[..end]));
         }
         if let Some(how) = mismatch {
-            self.mismatches.insert(index, how);
+            history.mismatches.insert(index, how);
         } else if counts && !details.fields.is_null() {
             self.versions.add(history, place, details.fields);
         }
         Ok(())
     }
-}
-
-/// How a reply answers something else than was asked. Histories up to 0.2.0 say so only in the `error`.
-fn mismatch<'a>(
-    line: &RunLine<'a>,
-    fields: Token<'a>,
-    error: Option<&str>,
-) -> Result<Option<String>, Problem> {
-    let [how] = fields.pick([MISMATCHED]).unwrap_or_default();
-    let older = || error?.strip_prefix(MISMATCH).map(str::to_owned);
-    Ok(line.text(MISMATCHED, how)?.map(String::from).or_else(older))
 }
 
 /// The value of an `ok` `snapshot`: `{"k1":{"value":17,"version":…}, …}`.

@@ -103,7 +103,7 @@ impl Node {
     fn end(mut self) -> (Vec<String>, Vec<Unread>) {
         self.output.close_off(&self.recorder);
         self.recorder.finish().unwrap();
-        let all = reader::read_observed(&self.folder.path().join("history.jsonl")).unwrap().1.assertions;
+        let all = reader::read(&self.folder.path().join("history.jsonl")).unwrap().assertions;
         let failures = all.sightings.into_iter().filter(|it| it.is_failure()).map(|it| it.message);
         (failures.collect(), all.gaps.iter().map(|gap| gap.why).collect())
     }

@@ -16,7 +16,8 @@ use crate::drive::stage::Stage;
 use crate::observe::so_far::read_so_far;
 use checks::early::{self, Awaited, Proved};
 use checks::{CheckMode, Scope};
-use loads::{Replica, RunRecord};
+use histories::history::History;
+use loads::Replica;
 
 /// The shortest pause between two looks.
 const PAUSE: Duration = Duration::from_millis(500);
@@ -119,7 +120,7 @@ impl Looks {
                 return found;
             }
         }
-        let found = self.proved(read_so_far(&self.history, length, None).ok()?).into_iter().next();
+        let found = self.proved(read_so_far(&self.history, length).ok()?).into_iter().next();
         self.false_alarms += u32::from(found.is_none() && length > LARGE);
         found
     }
@@ -127,15 +128,15 @@ impl Looks {
     /// What one bucket of keys proves by itself.
     fn in_bucket(&self, length: u64, bucket: u32) -> Vec<Proved> {
         // Whether a refused write may have taken effect follows from the roles in all answers, also those about other keys.
-        let tells_roles = |record: &RunRecord| {
-            let of_keys = record.history.ops.iter().filter(|op| op.key.is_some());
+        let tells_roles = |record: &History| {
+            let of_keys = record.ops.iter().filter(|op| op.key.is_some());
             of_keys.filter_map(|op| op.claim.as_ref()).any(|claim| claim.role.is_some())
         };
         let record = parts::read_bucket(&self.history, length, bucket).ok().filter(|it| !tells_roles(it));
         record.into_iter().flat_map(|it| self.proved(it)).filter(|it| it.scope == Scope::Key).collect()
     }
 
-    fn proved(&self, record: RunRecord) -> Vec<Proved> {
+    fn proved(&self, record: History) -> Vec<Proved> {
         early::proved(self.asked.iter().map(|(name, mode)| (name.as_str(), *mode)), &self.awaited, record)
     }
 }
@@ -185,7 +186,7 @@ mod tests {
         let (mut parts, mut whole, mut count) = (Recent::of(5_000), looks, 0);
         for end in ends.into_iter().take_while(|end| *end < stale + 1_000) {
             if let Some(part) = parts.read(&path, end).unwrap() {
-                assert!(part.history.ops.len() < 40);
+                assert!(part.ops.len() < 40);
                 assert_eq!(early::proved(asked, &Awaited::default(), part).is_empty(), end <= stale);
                 count += 1;
             }
@@ -219,15 +220,14 @@ mod tests {
         while let Some(history) = paths.pop() {
             let entries = std::fs::read_dir(&history).into_iter().flatten().flatten();
             paths.extend(entries.map(|entry| entry.path()).filter(|path| !path.is_symlink()));
-            let Some(Ok(whole)) =
-                history.ends_with("history.jsonl").then(|| read_so_far(&history, u64::MAX, None))
+            let Some(Ok(whole)) = history.ends_with("history.jsonl").then(|| read_so_far(&history, u64::MAX))
             else {
                 continue;
             };
-            let is_asked = |(name, _): &&(String, CheckMode)| whole.history.asked.contains_key(name);
+            let is_asked = |(name, _): &&(String, CheckMode)| whole.asked.contains_key(name);
             let asked = asked.iter().filter(is_asked).cloned().collect();
             let looks = Looks { history, asked, awaited: Awaited::default(), recent: None, false_alarms: 0 };
-            if whole.load.replica != Replica::Values {
+            if loads::of(&whole).replica != Replica::Values {
                 continue;
             }
             let refuted = |all: Vec<Proved>| {

@@ -6,8 +6,8 @@ use std::io::{self, BufRead as _, BufReader, Read as _, Seek as _, SeekFrom};
 use std::path::Path;
 
 use histories::history::hash::FastSet;
+use histories::history::{History, reader};
 use histories::history::{Op, Value};
-use loads::RunRecord;
 
 /// A part begins so many bytes before the end of the last one, which is about 11,000 operations on registers.
 const OVERLAP: u64 = 4 << 20;
@@ -45,7 +45,7 @@ impl Recent {
     }
 
     /// The part that ends after `length` bytes of the history at `path`; `None`: the history is short enough to be taken whole.
-    pub fn read(&mut self, path: &Path, length: u64) -> io::Result<Option<RunRecord>> {
+    pub fn read(&mut self, path: &Path, length: u64) -> io::Result<Option<History>> {
         let ended = std::mem::replace(&mut self.ended, length);
         let wanted = ended.saturating_sub(self.overlap);
         if wanted == 0 {
@@ -75,8 +75,8 @@ impl Recent {
             }
             line.clear();
         }
-        let mut record = RunRecord::read_from(&text[..], path, None).map_err(io::Error::other)?;
-        forget_reads_of_earlier_writes(&mut record.history.ops);
+        let mut record = reader::read_from(&text[..], path).map_err(io::Error::other)?;
+        forget_reads_of_earlier_writes(&mut record.ops);
         Ok(Some(record))
     }
 }
@@ -88,7 +88,7 @@ pub fn bucket_of(key: &str) -> u32 {
 }
 
 /// The first `length` bytes of the history at `path`, without the operations on the keys of other buckets.
-pub fn read_bucket(path: &Path, length: u64, bucket: u32) -> io::Result<RunRecord> {
+pub fn read_bucket(path: &Path, length: u64, bucket: u32) -> io::Result<History> {
     let mut file = BufReader::with_capacity(64 << 10, File::open(path)?.take(length));
     let (mut text, mut start) = (Vec::new(), 0);
     while file.read_until(b'\n', &mut text)? > 0 {
@@ -99,7 +99,7 @@ pub fn read_bucket(path: &Path, length: u64, bucket: u32) -> io::Result<RunRecor
         }
         start = text.len();
     }
-    RunRecord::read_from(&text[..], path, None).map_err(io::Error::other)
+    reader::read_from(&text[..], path).map_err(io::Error::other)
 }
 
 /// The process of an event, and whether it is an invocation. The recorder begins each line with index, time, process and type.

@@ -63,7 +63,7 @@ fn why_absent(facts: &Facts, write: WriteId, node: NodeId) -> Cause {
     // After losing its state, the node needed a resend.
     let arrived = last_arrived(facts.history, &own.op.value, name);
     let had_ns = arrived.map(|sent| sent.time).or(taken.map(|(_, until_ns)| until_ns));
-    let emptied = had_ns.and_then(|had_ns| restarted(facts, node, had_ns..=u64::MAX));
+    let emptied = had_ns.and_then(|had_ns| restarted(facts, node, had_ns..=facts.history.final_ns()));
     let confirmed_ns = arrived.and_then(SentWrite::confirmed_ns);
     let lacked_before = own.node == node && state.is_missing_after(facts, node, own.acked_ns());
     let emptied = emptied.filter(|_| match confirmed_ns {
@@ -216,7 +216,7 @@ fn why_lost_later(facts: &Facts, state: ShownState, last: ObservationId) -> Caus
         .map(|id| facts.observation(id))
         .find(|later| later.asked_ns() > observation.answered_ns());
     // A restart after the node had answered without it did not lose it.
-    let until_ns = later.map_or(u64::MAX, Observation::answered_ns);
+    let until_ns = later.map_or(facts.history.final_ns(), Observation::answered_ns);
     let restarted = restarted(facts, observation.node, observation.asked_ns()..=until_ns);
     let later = later.filter(|_| !facts.history.restarted_between(name, observation.asked_ns(), until_ns));
     let itself = state.writer.filter(|writer| !deleted && observation.writer == Some(*writer));

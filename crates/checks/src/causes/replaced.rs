@@ -42,7 +42,7 @@ pub fn replaces_newer(facts: &Facts, node: NodeId, key: KeyId) -> Cause {
         let held: &Held = held.get(facts.key_name(write.key))?;
         let [older] = facts.writers(&held.value) else { return None };
         let is_older = facts.write(*older).stamp.zip(write.stamp).is_some_and(|(old, new)| old.ts < new.ts);
-        let same_life = facts.same_life(node, write.op.invoked_ns, u64::MAX);
+        let same_life = facts.in_final_life(node, write.op.invoked_ns);
         let came = brought_by(facts.history, &held.value, name, (write.op.invoked_ns, u64::MAX));
         // A message received during a newer write can have replaced it only if the node applies its own writes.
         let came = came.filter(|came| came.time > write.acked_ns() || takes_own && !write.deletes())?;

@@ -79,7 +79,7 @@ pub fn not_sent_since_restart(history: &History, write: &Op, node: &str) -> Caus
 
 /// When `node` was last restarted, ns, and the words for the time since.
 fn last_restart(history: &History, node: &str) -> Option<(u64, &'static str)> {
-    let since_ns = history.last_restart(node, u64::MAX)?;
+    let since_ns = history.last_restart(node, history.final_ns())?;
     let is_only = history.restarts(node).count() == 1;
     Some((since_ns, if is_only { "After the restart" } else { "After the last restart" }))
 }

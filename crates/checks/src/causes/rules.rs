@@ -89,7 +89,7 @@ fn taken_over_links(
     answers: bool,
 ) -> Vec<HandledWrite> {
     let name = facts.node_name(node);
-    let since_ns = facts.history.last_restart(name, u64::MAX).unwrap_or_default();
+    let since_ns = facts.history.last_restart(name, facts.history.final_ns()).unwrap_or_default();
     let mut taken = Vec::new();
     for &id in writes {
         let write = facts.write(id);
@@ -134,7 +134,7 @@ fn taken_if_all_came(facts: &Facts, (node, last): (NodeId, &Op), writes: &[Write
         let write = facts.write(*id);
         let is_own = write.node == node;
         let until_ns = if is_own { write.acked_ns().min(last.invoked_ns) } else { last.invoked_ns };
-        let is_certain = write.acked() && facts.same_life(node, write.op.invoked_ns, u64::MAX);
+        let is_certain = write.acked() && facts.in_final_life(node, write.op.invoked_ns);
         let span = (write.op.invoked_ns, until_ns);
         Some(HandledWrite { write: *id, stamp: write.stamp?, is_own, is_certain, span })
     });

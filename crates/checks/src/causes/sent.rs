@@ -45,7 +45,7 @@ fn way_to(history: &History, value: &Value, node: &str, name: &str, until_ns: u6
         return Some(format!("No message with {name} ever came to {node}{others}.{blocked}"));
     };
     // A restart may have erased earlier messages.
-    let restarted_ns = history.last_restart(node, u64::MAX).unwrap_or_default();
+    let restarted_ns = history.last_restart(node, history.final_ns()).unwrap_or_default();
     let confirmed = sent.iter().find(|sent| sent.time > restarted_ns && sent.confirmed_ns().is_some());
     let from_same = |from: &str| sent.iter().filter(|sent| &*sent.from == from).count();
     let often = sent.iter().find(|sent| confirmed.is_none() && from_same(&sent.from) >= MAX_REPEATS);

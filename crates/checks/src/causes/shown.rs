@@ -20,10 +20,10 @@ pub fn is_older(older: &Write, newer: &Write) -> bool {
     }
 }
 
-/// The value of a key in the last snapshot of `node`.
+/// The value of a key in the final state of `node`.
 pub fn last_held<'f, 'h>(facts: &'f Facts<'h>, node: NodeId, key: KeyId) -> Option<&'f Observation<'h>> {
     let mut shown = facts.observations.iter().filter(|shown| (shown.node, shown.key) == (node, key));
-    shown.rfind(|shown| shown.op.snapshot.is_some())
+    shown.rfind(|shown| shown.op.snapshot.is_some() && shown.asked_ns() <= facts.history.final_ns())
 }
 
 /// The write and version that a key held at some point, as far as known.
@@ -110,13 +110,13 @@ impl ShownState {
 /// Whether `node` provably had `write`, or one that wins over it, in its last life.
 pub fn had(facts: &Facts, write: WriteId, node: NodeId) -> bool {
     let own = facts.write(write);
-    let acked = own.node == node && own.acked() && facts.same_life(node, own.op.invoked_ns, u64::MAX);
+    let acked = own.node == node && own.acked() && facts.in_final_life(node, own.op.invoked_ns);
     let last = ShownState::of(facts, Witness::Write(write)).last_at(facts, node);
-    acked || last.is_some_and(|id| facts.same_life(node, facts.observation(id).asked_ns(), u64::MAX))
+    acked || last.is_some_and(|id| facts.in_final_life(node, facts.observation(id).asked_ns()))
 }
 
 /// Whether `node` provably got a write.
 pub fn got(facts: &Facts, node: NodeId, id: WriteId) -> bool {
     let arrived = last_arrived(facts.history, &facts.write(id).op.value, facts.node_name(node));
-    had(facts, id, node) || arrived.is_some_and(|sent| facts.same_life(node, sent.time, u64::MAX))
+    had(facts, id, node) || arrived.is_some_and(|sent| facts.in_final_life(node, sent.time))
 }

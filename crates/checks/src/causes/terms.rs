@@ -102,7 +102,7 @@ pub fn in_a_later_term(facts: &Facts, write: &Write, node: NodeId) -> Cause {
     let own = || {
         told().filter(|(op, ..)| {
             let is_own = &*op.f == "status" && op.node.as_deref() == Some(name);
-            is_own && facts.same_life(node, op.invoked_ns, u64::MAX)
+            is_own && facts.in_final_life(node, op.invoked_ns)
         })
     };
     let ahead = own().filter(|(.., term)| *term > led).min_by_key(|(op, ..)| op.end_ns());

@@ -27,7 +27,7 @@ pub fn keeps_loser(facts: &Facts, winner: WriteId, node: NodeId) -> Cause {
     let tie = format!("Two writes of {} have equal timestamps", facts.key_name(facts.write(winner).key));
     let came = || {
         let arrived = last_arrived(facts.history, &facts.write(winner).op.value, name);
-        arrived.is_some_and(|sent| facts.disk || facts.same_life(node, sent.time, u64::MAX))
+        arrived.is_some_and(|sent| facts.disk || facts.in_final_life(node, sent.time))
     };
     Cause::when(had(facts, winner, node) || came(), || match facts.smaller_wins() {
         true => "At every node the smaller of two names wins a tie; the greater one should.".to_owned(),

@@ -341,6 +341,12 @@ impl<'h> Facts<'h> {
         self.life_from(node, from_ns) == self.life_until(node, until_ns)
     }
 
+    /// Whether no restart of `node` lies between `from_ns` and its [final state](History::final_ns).
+    pub fn in_final_life(&self, node: NodeId, from_ns: u64) -> bool {
+        let final_ns = self.history.final_ns();
+        self.same_life(node, from_ns.min(final_ns), final_ns)
+    }
+
     /// Whether no restart excuses the loss of an acknowledged write: no node that it was sent to, or that took it, was
     /// restarted since.
     pub fn outlived(&self, id: WriteId) -> bool {

@@ -19,7 +19,7 @@ fn seen(build: Build, (ms, node): (u64, &str), kind: &str, message: &str, holds:
 
 /// The results with the check in `mode`; `None`: the workload does not name it.
 fn results(build: &Build, mode: Option<CheckMode>) -> Results {
-    let mut record = build.record();
+    let mut record = build.parse();
     let run = Run::prepared(&mut record);
     let implied = assertions::implied(&run, mode.map(|_| "assertions").into_iter());
     let asked = mode.map(|mode| ("assertions", mode)).into_iter().chain(implied);

@@ -42,7 +42,7 @@ fn ended(build: Build, ending: Json) -> Build {
 }
 
 fn results(build: &Build, check: &str) -> Results {
-    let mut record = build.record();
+    let mut record = build.parse();
     let run = Run::prepared(&mut record);
     let results = Results::build(&run, judge([(check, CheckMode::Required)], &run), RunFacts::default());
     assert!(
@@ -236,7 +236,7 @@ fn a_deposed_leader_may_drop_its_watcher_if_the_new_one_has_one() {
         let build = subscribe(build, "A", &["invoke", outcome_at_a], 3);
         // The next attempt at B is never answered.
         let mut record =
-            subscribe(build, "B", &["invoke"], 60).promising(json!({"serves": [{"by": "leader"}]})).record();
+            subscribe(build, "B", &["invoke"], 60).promising(json!({"serves": [{"by": "leader"}]})).parse();
         record.unsubscribed.insert(record.ops[0].process, 5_000_000);
         evidence::shut_out(&Run::prepared(&mut record)).len()
     };

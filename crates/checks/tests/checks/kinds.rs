@@ -12,7 +12,7 @@ use crate::sets::{add, done, round, settling};
 fn row(build: &Build, declared: &str, check: &str) -> CheckRow {
     let mut build = build.clone();
     build.contract.insert_str(1, declared);
-    let mut record = build.record();
+    let mut record = build.parse();
     let run = Run::prepared(&mut record);
     Results::build(&run, judge([(check, CheckMode::Required)], &run), RunFacts::default()).checks.remove(0)
 }

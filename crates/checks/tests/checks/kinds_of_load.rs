@@ -44,7 +44,7 @@ fn settled(build: Build, f: &str, rounds: &[[Option<&str>; 3]]) -> Build {
 }
 
 fn verdict(check: &str, build: &Build) -> Verdict {
-    let mut record = build.record();
+    let mut record = build.parse();
     judge([(check, CheckMode::Required)], &Run::prepared(&mut record)).remove(0).2.verdict
 }
 

@@ -36,7 +36,7 @@ fn without_c(build: Build) -> Build {
 /// The kinds of violation, or else the verdict.
 fn found(build: Build, promises: Json) -> String {
     let build = build.event(40_000, "ending", None, "{}").event(40_001, "phase", None, "\"done\"");
-    let mut record = build.promising(promises).record();
+    let mut record = build.promising(promises).parse();
     let (.., result) = judge([("service", CheckMode::Optional)], &Run::prepared(&mut record)).remove(0);
     match result.verdict {
         Verdict::Invalid => histories::sorted(result.violations.iter().map(|it| it.kind)).join(" "),

@@ -18,7 +18,7 @@ fn with_command(build: Build) -> Build {
 }
 
 fn judged(build: &Build, check: &str) -> CheckResult {
-    let mut record = build.record();
+    let mut record = build.parse();
     judge([(check, CheckMode::Required)], &Run::prepared(&mut record)).remove(0).2
 }
 

@@ -482,6 +482,8 @@ pub struct History {
     pub watched: Option<(u64, Settled)>,
     /// How the final operations ended; `None`: the run did not end with them.
     pub ending: Option<Ending>,
+    /// See [`History::final_ns`].
+    pub unchanged_since_ns: Option<u64>,
     /// Why a violation may be the doing of the harness or of its hosts.
     pub doubt: Option<String>,
     /// What has ended the load before its time.
@@ -511,6 +513,12 @@ impl History {
     /// The figures that the run must reach. Older runs have them among their messages.
     pub fn goals(&self) -> Goals {
         self.declared.goals.or_else(|| Some(self.sent.as_ref()?.routed()?.goals)).unwrap_or_default()
+    }
+
+    /// When the nodes had their final state. If the restart of the ending has changed nothing, that was before it, so that it
+    /// neither is taken for a cause nor hides one.
+    pub fn final_ns(&self) -> u64 {
+        self.unchanged_since_ns.unwrap_or(u64::MAX)
     }
 
     /// How long the harness stood still in all.

@@ -196,10 +196,13 @@ pub fn lost(facts: &Facts, LostWrite { write: id, snapshots, before }: &LostWrit
 /// Why the declared durability requires an acknowledged write to survive.
 fn why_owed(facts: &Facts, id: WriteId) -> String {
     let write = facts.write(id);
-    let restarted = |node: &u32| !facts.same_life(*node, write.op.invoked_ns, u64::MAX);
+    let restarted = |node: &u32| !facts.in_final_life(*node, write.op.invoked_ns);
     let restarted: Vec<&str> =
         facts.nodes.all().filter(restarted).map(|node| facts.node_name(node)).collect();
     match (restarted.as_slice(), facts.disk) {
+        ([], _) if facts.history.unchanged_since_ns.is_some() => {
+            "and it was gone before the final restart".to_owned()
+        }
         ([], _) => "although no node was restarted since".to_owned(),
         (nodes, true) if facts.history.contract.durability != Durability::Disk => {
             format!(

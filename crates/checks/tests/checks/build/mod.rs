@@ -177,11 +177,6 @@ impl Build {
             .unwrap_or_else(|error| panic!("{error}\n{text}"))
     }
 
-    /// The history with all else that a run records, which [`Build::parse`] drops.
-    pub fn record(&self) -> History {
-        reader::read_from(self.text().as_bytes(), Path::new("by-hand.jsonl")).unwrap()
-    }
-
     pub fn judge(&self, check: &str) -> CheckResult {
         find(check).unwrap().check(&self.parse())
     }

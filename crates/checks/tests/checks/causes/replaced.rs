@@ -2,8 +2,8 @@
 
 use histories::history::sent::{SentAnswer, SentWrite};
 
-use crate::build::history;
 use crate::build::quorum::{Said, quorum};
+use crate::build::{Build, history};
 use crate::causes::sent::{cause, sent};
 
 #[test]
@@ -191,9 +191,25 @@ fn an_older_value_with_a_new_version_was_right_to_replace_a_write() {
         messages.push(sent("B", "A", &old, 300));
     }
     let held = [("k1", 1, "21"), ("k2", 2, "22")];
-    let told = cause(build.settles(&held, &held, &held).parse(), messages, ("quorum", "lost-acknowledged"));
     let anew = "B sent A the older 1 at 0.300 s, and A holds it in the end, under a new version (ts 21";
-    assert!(told.starts_with(anew), "{told}");
+    let is_told = |build: Build| {
+        cause(build.settles(&held, &held, &held).parse(), messages.clone(), ("quorum", "lost-acknowledged"))
+            .starts_with(anew)
+    };
+    assert!(is_told(build.clone()));
+    // The restart of the ending hides the cause only if it may have taken the write.
+    let restarted = |before: &[_]| {
+        let restart =
+            |build: Build, node| build.snapshot(node, before, [20_100, 20_110]).restart(node, 20_200, 20_300);
+        ["A", "B", "C"].into_iter().fold(build.clone(), restart).event(
+            20_501,
+            "ending",
+            None,
+            r#"{"restarted_ms":20199}"#,
+        )
+    };
+    assert!(is_told(restarted(&held)));
+    assert!(!is_told(restarted(&[("k1", 11, "11"), ("k2", 12, "12")])));
 }
 
 #[test]

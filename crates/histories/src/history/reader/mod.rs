@@ -128,6 +128,7 @@ impl Reader {
             .retain(|suspension| done_ns.is_none_or(|done_ns| suspension.began_ns() < done_ns));
         // The lab goes on after an ending.
         history.ending.take_if(|_| done_ns.is_none());
+        history.unchanged_since_ns = super::ending::unchanged_since_ns(&history);
         history
     }
 }

@@ -220,7 +220,7 @@ fn say(
     }
     let verb = if hiding_own.len() == 1 { "does not show its" } else { "do not show their" };
     let what = format!("{} {verb} own messages as those of others", hiding_own.join(", "));
-    let declared = Some("cluster.own-messages=false".to_owned()).filter(|_| workload.cluster.own_messages);
+    let declared = workload.cluster.own_messages.then(|| "cluster.own-messages=false".to_owned());
     if nodes.len() < COMPARABLE_NODES {
         let nodes = format!("cluster.nodes={:?}", with_others(nodes));
         let sets = declared.iter().cloned().chain([nodes]).collect();
@@ -363,7 +363,7 @@ fn publish_and_read(
             let request = Request::new(PUBLISH.name, topic, &value);
             let (answer, exchange) = ask(workload, system, (writer, protocol), &request);
             note(writer, PUBLISH.name, &answer, exchange, None);
-            messages.extend(Some(value).filter(|_| answer.outcome == Outcome::Ok));
+            messages.extend((answer.outcome == Outcome::Ok).then_some(value));
         }
         let time_limit = system.allow(DELIVERY_LIMIT);
         let mut orders = Vec::new();

@@ -51,7 +51,7 @@ pub fn disk_model(run: &Run) -> Option<String> {
             format!(
                 "the disks followed `file-system = \"{}\"`: a name is durable only once its folder is synced, an unsynced append may \
                  hold zeros, `O_DIRECT` is no sync, and a failed sync drops what it should have written",
-                one_line(&clean(&model), OUTPUT_WIDTH)
+                one_line(&clean(model), OUTPUT_WIDTH)
             )
         }),
     }

@@ -142,7 +142,7 @@ pub(super) fn judge(args: &Args, file: &Input) -> Result<FileResults, String> {
     }
     match &judged.run {
         Some((record, _)) => {
-            foreign.follow(&record);
+            foreign.follow(record);
             judged.text.push('\n');
             foreign.model_line().into_iter().for_each(|line| judged.remark(line, &style));
         }

@@ -90,7 +90,7 @@ pub(super) fn on_history(
     for why in beside_checks(&results).into_iter().filter(|why| !is_shown(why)) {
         judged.text.push_str(&format!("\n{}\n", style.wrap(&why, 2)));
     }
-    judged.run = Some((record, results));
+    judged.run = Some((history, results));
     Ok(())
 }
 

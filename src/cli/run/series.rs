@@ -35,7 +35,7 @@ pub(super) fn run(args: &RunArgs, cells: &Cells, options: &Options, row: &mut Wo
         next: Repeat { cell: 0, number: 0 },
         summary: RepeatSummary::new(name),
         figures: CellFiguresBuilder::default(),
-        matrix: Some(matrix).filter(|_| !cells.axes.is_empty()),
+        matrix: (!cells.axes.is_empty()).then_some(matrix),
         worst: EXIT_VALID,
         has_failed: false,
         row,

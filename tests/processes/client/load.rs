@@ -325,7 +325,7 @@ async fn a_client_without_a_rate_backs_off_while_its_connections_are_refused() {
     stage.perform(8).await;
     let times: Vec<u64> = stage.events().iter().map(|event| event["time"].as_u64().unwrap()).collect();
     // From each completion to the next invocation.
-    let pauses_us = times[1..].chunks_exact(2).map(|pair| (pair[1] - pair[0]) / 1000);
+    let pauses_us = times[1..].as_chunks::<2>().0.iter().map(|pair| (pair[1] - pair[0]) / 1000);
     for (pause_us, least_ms) in pauses_us.zip([1, 2, 4, 8, 10, 10, 10]) {
         assert!(pause_us >= least_ms * 1000, "{times:?}");
     }

@@ -83,7 +83,7 @@ pub fn replaced_elsewhere(facts: &Facts, id: WriteId, read: &Observation) -> Cau
 pub fn kept_different(facts: &Facts, held: &[(ObservationId, &[NodeId])]) -> Cause {
     let shown = |(id, nodes): &(ObservationId, &[NodeId])| {
         let observation = facts.observation(*id);
-        Some((observation.writer?, nodes.to_vec())).filter(|_| observation.stamp.is_none())
+        observation.stamp.is_none().then_some((observation.writer?, nodes.to_vec()))
     };
     let Some(kept) = held.iter().map(shown).collect::<Option<Vec<_>>>().filter(|kept| kept.len() > 1) else {
         return Cause::none();

@@ -188,7 +188,7 @@ impl MissedWrites {
         while let Some((count, first_ns)) = self.tree.get_mut(place) {
             *count += 1;
             *first_ns = acked_ns.min(*first_ns);
-            place += place & place.wrapping_neg();
+            place += place.isolate_lowest_one();
         }
     }
 
@@ -198,7 +198,7 @@ impl MissedWrites {
         while place > 0 {
             count += self.tree[place].0;
             first_ns = first_ns.min(self.tree[place].1);
-            place -= place & place.wrapping_neg();
+            place -= place.isolate_lowest_one();
         }
         (count, first_ns)
     }

@@ -45,7 +45,7 @@ pub(super) fn entries(run: &Run) -> Vec<Entry> {
     };
     // Without an acknowledged change, the entries of the checks say what is missing.
     let finals = if history.ops.iter().any(has_acknowledged) { finals::of(run) } else { Default::default() };
-    finals.into_iter().map(entry).chain(agreement(history, &ending)).collect()
+    finals.into_iter().map(entry).chain(agreement(history, ending)).collect()
 }
 
 /// Replicas that never agreed are left to the checks, which know what the contract allows.

@@ -289,13 +289,13 @@ fn no_level_that_the_ladder_calls_invalid_is_valid() {
             clock_restarts: false,
             tells_once: false,
         };
-        let history = parse(&lww::run(seed, &config).history);
+        let mut history = parse(&lww::run(seed, &config).history);
         let mut calls = Calls::from_history(&history).unwrap();
         calls.follow(&history);
         let question = CheckOptions { model: Some(Model::Register), ..CheckOptions::default() };
         let names = ["read-your-writes", "monotonic-reads", "monotonic-writes", "writes-follow-reads"];
         for (name, _, result) in
-            judge(names.map(|name| (name, CheckMode::Required)), &Run::prepared(&mut history.into()))
+            judge(names.map(|name| (name, CheckMode::Required)), &Run::prepared(&mut history))
         {
             let by_operations = find(&name).unwrap().judge(&calls, &question).unwrap().verdict;
             let both = (by_operations, result.verdict);

@@ -77,7 +77,7 @@ fn reads_are_only_valid_if_some_were_answered_under_faults() {
             .restart("A", 1_000, 2_000)
             .does(1, "A", write("k", 2).kind("info"), [3_000, 3_010]);
         let checks = ["linearizability", "read-your-writes"].map(|name| (name, CheckMode::Required));
-        judge(checks, &Run::prepared(&mut build.parse().into()))
+        judge(checks, &Run::prepared(&mut build.parse()))
             .into_iter()
             .map(|(_, _, result)| result.verdict)
             .collect::<Vec<_>>()

@@ -45,10 +45,7 @@ fn is_violation_in(is_new_run: bool, build: &Build, sent: &[u64]) -> bool {
 fn a_changed_outcome_is_explained() {
     let remarks = |role| {
         let build = quorum("disk", 2, 2).status(9, "A", role, Some(1), [100, 105]);
-        Run::prepared(&mut refused(build, "status 503: not the leader").parse().into())
-            .history
-            .remarks
-            .concat()
+        Run::prepared(&mut refused(build, "status 503: not the leader").parse()).history.remarks.concat()
     };
     assert!(remarks("leader").contains("counts as unknown (`info`); this run has 1 of them"));
     assert_eq!(remarks("follower"), "");

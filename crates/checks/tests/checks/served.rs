@@ -8,7 +8,7 @@ use crate::chat::chat;
 
 /// The result of one check as in a report.
 fn of_a_run(build: &Build, check: &str) -> CheckResult {
-    judge([(check, CheckMode::Required)], &Run::prepared(&mut build.parse().into())).remove(0).2
+    judge([(check, CheckMode::Required)], &Run::prepared(&mut build.parse())).remove(0).2
 }
 
 fn why(result: &CheckResult) -> &str {

@@ -43,7 +43,7 @@ pub fn done(build: Build) -> Build {
 }
 
 fn judged(build: &Build) -> CheckResult {
-    judge([("set", CheckMode::Required)], &Run::prepared(&mut build.parse().into())).remove(0).2
+    judge([("set", CheckMode::Required)], &Run::prepared(&mut build.parse())).remove(0).2
 }
 
 #[track_caller]
@@ -88,8 +88,7 @@ fn a_driver_that_chose_the_node_by_itself_has_no_node_blamed() {
     let result = judged(&build);
     let [violation] = &result.violations[..] else { panic!("{result:#?}") };
     assert_eq!((violation.kind, violation.nodes.len()), ("lost", 0));
-    let of_nodes =
-        judge([("lww", CheckMode::Required)], &Run::prepared(&mut build.parse().into())).remove(0).2;
+    let of_nodes = judge([("lww", CheckMode::Required)], &Run::prepared(&mut build.parse())).remove(0).2;
     assert!(of_nodes.reason.unwrap().contains("which node performs each operation"));
 }
 

@@ -151,8 +151,8 @@ fn object(bytes: &[u8], part: &Range<usize>, at: usize) -> Option<Range<usize>> 
     let near = part.start.max(at.saturating_sub(MAX_LEN))..part.end.min(at + MAX_LEN);
     let (mut start, mut end, mut largest) = (at, at, None);
     while let (Some(before), Some(after)) = (
-        unmatched(bytes[near.start..start].iter().rev(), [b'}', b'{']),
-        unmatched(bytes[end..near.end].iter(), [b'{', b'}']),
+        unmatched(bytes[near.start..start].iter().rev(), *b"}{"),
+        unmatched(bytes[end..near.end].iter(), *b"{}"),
     ) {
         (start, end) = (start - before - 1, end + after + 1);
         if end - start > MAX_LEN {

@@ -1,6 +1,6 @@
 //! Tests with valid, malicious and damaged archives.
 
-use std::io::{Cursor, Write as _};
+use std::io::Cursor;
 use std::os::unix::fs::PermissionsExt as _;
 
 use flate2::Compression;

@@ -14,11 +14,11 @@ impl Hasher for Mix {
     }
     #[inline]
     fn write(&mut self, bytes: &[u8]) {
-        let mut words = bytes.chunks_exact(8);
-        for word in words.by_ref() {
-            self.write_u64(word.iter().fold(0, |word, byte| word << 8 | u64::from(*byte)));
+        let (words, rest) = bytes.as_chunks();
+        for word in words {
+            self.write_u64(u64::from_be_bytes(*word));
         }
-        for byte in words.remainder() {
+        for byte in rest {
             self.write_u64(u64::from(*byte));
         }
     }

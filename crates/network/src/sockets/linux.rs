@@ -97,7 +97,7 @@ impl Sockets {
     fn addresses(&self, port: u16) -> [Option<SocketAddr>; 3] {
         let v4 = SocketAddr::from((Ipv4Addr::LOCALHOST, port));
         let v6 = SocketAddr::from((Ipv6Addr::LOCALHOST, port));
-        let [v4, v6] = [v4, v6].map(|loopback| Some(loopback).filter(|_| !self.is_container));
+        let [v4, v6] = [v4, v6].map(|loopback| (!self.is_container).then_some(loopback));
         [v4, v6, self.own.map(|own| (own, port).into())]
     }
 

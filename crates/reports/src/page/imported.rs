@@ -142,6 +142,6 @@ fn add_proof(
         _ => plain::drawn(calls, &judged.options, violation, &WIDE),
     };
     let text = format!("{}\n{}", text.trim_matches('\n'), plain::size(violation));
-    row.diagram = Some(text).filter(|_| !violation.ops.is_empty());
+    row.diagram = (!violation.ops.is_empty()).then_some(text);
     row.story = plain::sentence(&row.story);
 }

@@ -291,7 +291,7 @@ fn long_logs_are_shown_around_the_write_that_the_final_reads_disagree_on() {
     let lines: String =
         (0..30_000).map(|ms| format!("{:>10.3} out  a line\n", f64::from(ms) / 1e3)).collect();
     std::fs::write(folder.path().join("nodes/B.log"), lines).unwrap();
-    let (mut results, record) = (diverged_runs(), history().into());
+    let (mut results, record) = (diverged_runs(), history());
     results.checks.truncate(1);
     for violation in &mut results.checks[0].violations {
         violation.proof.retain(|op| op.f == "snapshot");

@@ -57,9 +57,9 @@ impl Outcome {
             }
         }
         let record = trial.folder().and_then(|folder| reader::read(&folder.join("history.jsonl")).ok());
-        record.iter().for_each(|record| count_faults(workload, &record, &mut tried));
+        record.iter().for_each(|record| count_faults(workload, record, &mut tried));
         if let (Some(record), Ok(results), 1..) = (&record, &trial.results, tried.valid + tried.invalid) {
-            count_tests(results, &record, &mut tried);
+            count_tests(results, record, &mut tried);
         }
         Outcome { trial, kinds, states: record.as_ref().map(states::of).unwrap_or_default(), tried }
     }

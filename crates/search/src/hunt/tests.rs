@@ -173,7 +173,7 @@ fn states_do_not_depend_on_the_names_of_nodes() {
     let path = std::path::Path::new(concat!(env!("CARGO_MANIFEST_DIR"), "/../.."))
         .join("tests/stored/e5dee82/quorum-invalid/history.jsonl");
     let text = std::fs::read_to_string(&path).unwrap();
-    let of = |text: &str| states::of(&reader::read_from(text.as_bytes(), &path).unwrap().into());
+    let of = |text: &str| states::of(&reader::read_from(text.as_bytes(), &path).unwrap());
     assert!(of(&text).len() > 1 && text.contains("n1"));
     assert_eq!(of(&text), of(&text.replace("n1", "n9")));
 }

@@ -736,7 +736,7 @@ impl<W: World> Nemesis<W> {
             (evidence.aimless, evidence.drawn) = (Some(true), Some(true));
         }
         evidence.signalled.retain(|node, _| !state.evidence.exits.contains_key(node));
-        evidence.cycles = Some(state.turns / 2).filter(|_| state.turns > 0);
+        evidence.cycles = (state.turns > 0).then_some(state.turns / 2);
         evidence.idle = if links.is_empty() { evidence.idle } else { Some(crossing == 0) };
         evidence.links = Links::Counted(links);
         (evidence, failing)

@@ -217,8 +217,8 @@ pub(crate) fn load(
     let has_one_log = has_topics && protocol.is_some_and(|protocol| !protocol.has_topics());
     let keys = if has_one_log { Some(1) } else { keys };
     let is_set_up = kind.is_some_and(|kind| kind.setup_ops().iter().any(|op| op.has_key));
-    let usual = Some(usual_rotate(kind, clients, rate, keys).unwrap_or(Duration::from_secs(1)))
-        .filter(|_| !has_topics && !is_set_up && !is_custom);
+    let usual = (!has_topics && !is_set_up && !is_custom)
+        .then(|| usual_rotate(kind, clients, rate, keys).unwrap_or(Duration::from_secs(1)));
     if let (true, Some(field)) = (has_topics, section.field("rotate")) {
         field.fail("does not apply to a log, whose keys are its topics", "expected no `rotate`");
     }

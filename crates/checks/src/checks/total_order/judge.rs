@@ -111,7 +111,7 @@ fn gap(facts: &Broadcasts, leader: ProcessId, follower: ProcessId, found: &mut V
     for (id, delivery) in one.items.get(begins..=last).unwrap_or_default() {
         let Some(place) = other.place.get(id).copied() else {
             let counts = binds(facts, leader, delivery) && facts.shows(follower, *id);
-            missed = missed.or(Some((*id, delivery)).filter(|_| counts));
+            missed = missed.or(counts.then_some((*id, delivery)));
             continue;
         };
         // A process that was removed and rejoined missed the messages in between.

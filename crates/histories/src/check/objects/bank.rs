@@ -151,7 +151,7 @@ impl<'a> Bank<'a> {
         };
         let (total_from, total) = match initial {
             Initial::Value(total) if !total.is_nil() => (None, balance(total)?),
-            _ => (from, Some(sum(&start)).filter(|_| !start.is_empty())),
+            _ => (from, (!start.is_empty()).then(|| sum(&start))),
         };
         let is_declared = open.is_some() || matches!(initial, Initial::Registers(_));
         let label = |(at, name): (usize, &String)| {

@@ -29,8 +29,8 @@ fn run(seed: u64, bug: Option<Bug>, treatment: Treatment) -> Vec<&'static str> {
             sim.run(3000, 15);
         }
         Treatment::Loss => {
-            for rank in 0..3 {
-                sim.links[rank][odd].loss = 100;
+            for links in &mut sim.links {
+                links[odd].loss = 100;
             }
             sim.run(3000, 15);
         }

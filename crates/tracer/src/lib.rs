@@ -21,6 +21,8 @@
 mod attributes;
 mod outcome;
 pub mod record;
+#[cfg(target_os = "linux")]
+pub mod seccomp;
 mod settings;
 
 #[cfg(not(all(target_os = "linux", target_arch = "x86_64")))]

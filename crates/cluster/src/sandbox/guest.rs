@@ -10,8 +10,8 @@ use std::path::{Path, PathBuf};
 
 use nix::sched::{CloneFlags, unshare};
 use nix::unistd::{Gid, Uid, setfsgid, setfsuid};
+use tracer::seccomp::Filter;
 
-use super::keys::{ARCHITECTURE, CALLS, EQUALS, LOAD, NUMBER, RETURN, install, step};
 use super::mounts::{attach, clone_tree, mount_at};
 use super::overlay::{enter_root, new_mount, overlay};
 use super::{GuestFiles, HostConfig, reboot, view};
@@ -84,18 +84,12 @@ pub(super) fn mount_all(
     attach(&processes, Path::new("/proc"))
 }
 
-/// Has [`PRETENDED`] succeed for this process and its descendants. Requires `no_new_privs`.
+/// Has [`PRETENDED`] succeed for this process and its descendants.
 pub(super) fn pretend() -> io::Result<()> {
-    let Some(native) = CALLS.first() else { return Ok(()) };
-    let mut program = vec![
-        step(LOAD, ARCHITECTURE, 0, 0),
-        step(EQUALS, native.architecture, 0, 1 + 2 * PRETENDED.len() as u8),
-        step(LOAD, NUMBER, 0, 0),
-    ];
+    let mut filter = Filter::new(libc::SECCOMP_RET_ALLOW);
     // The error number 0 is success.
-    let succeed = step(RETURN, libc::SECCOMP_RET_ERRNO, 0, 0);
-    program.extend(PRETENDED.iter().flat_map(|call| [step(EQUALS, *call as u32, 0, 1), succeed]));
-    install(program)
+    PRETENDED.iter().for_each(|call| filter.rule((*call, &[]), libc::SECCOMP_RET_ERRNO));
+    filter.install_with(0).map(drop)
 }
 
 /// Makes this process root of a further user namespace, in which it may mount what building an image needs. What it sees stays

@@ -30,24 +30,11 @@ mod imp {
     use nix::sys::socket::{self, ControlMessage, ControlMessageOwned, MsgFlags};
     use nix::sys::uio::{RemoteIoVec, process_vm_readv};
     use socket2::SockAddr;
+    use tracer::seccomp::{Filter, If, Rule};
 
     use super::BypassAttempt;
     use crate::sandbox::descriptors::opened;
     use network::machine::Namespace;
-
-    /// `AUDIT_ARCH_*` of the native system call ABI (linux/audit.h).
-    #[cfg(target_arch = "x86_64")]
-    const NATIVE: u32 = 62 | 0x8000_0000 | 0x4000_0000;
-    #[cfg(target_arch = "aarch64")]
-    const NATIVE: u32 = 183 | 0x8000_0000 | 0x4000_0000;
-
-    /// Offsets in `struct seccomp_data` (linux/seccomp.h).
-    const NUMBER: u32 = 0;
-    const ARCHITECTURE: u32 = 4;
-    /// The lower half of an argument; the upper half follows it on these architectures.
-    const fn argument(number: u32) -> u32 {
-        16 + 8 * number
-    }
 
     /// Flags by which the filter recognises the one message that must not wait for the warden: the one that
     /// transfers the listener to it. The second flag has no effect on sending, so nodes do not use it.
@@ -122,68 +109,38 @@ mod imp {
         }
     }
 
+    const OF_NODE: &[Rule] = &[
+        (libc::SYS_bind, &[]),
+        (libc::SYS_connect, &[]),
+        (libc::SYS_sendmmsg, &[]),
+        (libc::SYS_sendto, &[If::NotNull(4)]),
+        (libc::SYS_sendmsg, &[If::IsNot(2, HANDOVER.bits())]),
+    ];
+    /// The type of a socket is in the lowest four bits, beside flags. Those of `SOCK_RAW` are 0011.
+    const OF_GUEST: &[Rule] = &[(
+        libc::SYS_socket,
+        &[
+            If::Is(0, libc::AF_INET),
+            If::AnyBit(1, 0b0001),
+            If::AnyBit(1, 0b0010),
+            If::NoBit(1, 0b1100),
+            If::Is(2, libc::IPPROTO_ICMP),
+        ],
+    )];
+
     fn install_filter(is_guest: bool) -> io::Result<OwnedFd> {
-        let statement =
-            |code: u32, k: u32, jt: u8, jf: u8| libc::sock_filter { code: code as u16, jt, jf, k };
-        let load = libc::BPF_LD | libc::BPF_W | libc::BPF_ABS;
-        let equals = libc::BPF_JMP | libc::BPF_JEQ | libc::BPF_K;
-        // Jump offsets count the skipped statements; the last two statements are the verdicts.
-        let mut of_guest = [
-            statement(load, ARCHITECTURE, 0, 0),
-            statement(equals, NATIVE, 0, 10),
-            statement(load, NUMBER, 0, 0),
-            statement(equals, libc::SYS_socket as u32, 0, 8),
-            statement(load, argument(0), 0, 0),
-            statement(equals, libc::AF_INET as u32, 0, 6),
-            statement(load, argument(1), 0, 0),
-            // Without the flags.
-            statement(libc::BPF_ALU | libc::BPF_AND | libc::BPF_K, 0xf, 0, 0),
-            statement(equals, libc::SOCK_RAW as u32, 0, 3),
-            statement(load, argument(2), 0, 0),
-            statement(equals, libc::IPPROTO_ICMP as u32, 0, 1),
-            statement(libc::BPF_RET, libc::SECCOMP_RET_USER_NOTIF, 0, 0),
-            statement(libc::BPF_RET, libc::SECCOMP_RET_ALLOW, 0, 0),
-        ];
-        let mut of_node = [
-            statement(load, ARCHITECTURE, 0, 0),
-            statement(equals, NATIVE, 0, 13),
-            statement(load, NUMBER, 0, 0),
-            statement(equals, libc::SYS_bind as u32, 10, 0),
-            statement(equals, libc::SYS_connect as u32, 9, 0),
-            statement(equals, libc::SYS_sendmmsg as u32, 8, 0),
-            statement(equals, libc::SYS_sendto as u32, 3, 0),
-            statement(equals, libc::SYS_sendmsg as u32, 0, 7),
-            // sendmsg: all but the transfer of the listener, which has these flags.
-            statement(load, argument(2), 0, 0),
-            statement(equals, HANDOVER.bits() as u32, 5, 4),
-            // sendto: only with an address.
-            statement(load, argument(4), 0, 0),
-            statement(equals, 0, 0, 2),
-            statement(load, argument(4) + 4, 0, 0),
-            statement(equals, 0, 1, 0),
-            statement(libc::BPF_RET, libc::SECCOMP_RET_USER_NOTIF, 0, 0),
-            statement(libc::BPF_RET, libc::SECCOMP_RET_ALLOW, 0, 0),
-        ];
-        let program: &mut [_] = if is_guest { &mut of_guest } else { &mut of_node };
-        let program = libc::sock_fprog { len: program.len() as u16, filter: program.as_mut_ptr() };
+        let mut filter = Filter::new(libc::SECCOMP_RET_ALLOW);
+        for rule in if is_guest { OF_GUEST } else { OF_NODE } {
+            filter.rule(*rule, libc::SECCOMP_RET_USER_NOTIF);
+        }
         let listener = libc::SECCOMP_FILTER_FLAG_NEW_LISTENER;
         // Without SPEC_ALLOW older kernels slow the node down. Without WAIT_KILLABLE_RECV, a signal during a
         // bind would make the node repeat the call, which then fails as the socket is already bound.
         let fine = listener | libc::SECCOMP_FILTER_FLAG_SPEC_ALLOW;
         let finest = fine | libc::SECCOMP_FILTER_FLAG_WAIT_KILLABLE_RECV;
-        let attempt = |flags: libc::c_ulong| {
-            let mode = libc::SECCOMP_SET_MODE_FILTER;
-            // SAFETY: `program` points to instructions that live until the call returns.
-            unsafe { opened(libc::syscall(libc::SYS_seccomp, mode, flags, &raw const program)) }
-        };
-        let mut done = attempt(finest);
-        if matches!(&done, Err(error) if error.raw_os_error() == Some(libc::EACCES)) {
-            // Required for filters of unprivileged processes: the node cannot gain privileges by executing a
-            // setuid program.
-            nix::sys::prctl::set_no_new_privs()?;
-            done = attempt(finest);
-        }
-        done.or_else(|_| attempt(fine)).or_else(|_| attempt(listener))
+        let installed = filter.install_with(finest).or_else(|_| filter.install_with(fine));
+        // SAFETY: with these flags, seccomp(2) returns a new descriptor.
+        unsafe { opened(installed.or_else(|_| filter.install_with(listener))?) }
     }
 
     /// The listener for one node and its descendants.

@@ -5,7 +5,8 @@
 use std::io;
 
 use libc::*;
-use tracer::ptrace::{Call, Filter, If, Tid};
+use tracer::ptrace::{Call, Tid};
+use tracer::seccomp::{Filter, If};
 
 use super::clock::{self, MICRO, MILLI, NEVER, RETRY, SECOND};
 use super::files;

@@ -2,36 +2,13 @@
 
 use std::io;
 
-use libc::{BPF_JEQ, BPF_JGE, BPF_JSET, c_long, sock_filter};
+use libc::c_long;
 
-use super::system::checked;
+use crate::seccomp::{Filter, If, Rule};
 use crate::settings::Traced;
-
-/// `AUDIT_ARCH_X86_64` (linux/audit.h).
-const NATIVE: u32 = 0xc000_003e;
-/// Set in the numbers of the x32 ABI.
-const X32: u32 = 0x4000_0000;
-/// Offsets in `struct seccomp_data`.
-const NUMBER: u32 = 0;
-const ARCHITECTURE: u32 = 4;
-const ARGUMENTS: u32 = 16;
 
 /// futex_wait(2), of Linux 6.7.
 pub(super) const SYS_FUTEX_WAIT: c_long = 455;
-
-/// A condition on the argument with some index. All but `NotNull` look at its lower half.
-#[derive(Clone, Copy)]
-pub enum If {
-    AnyBit(u32, i32),
-    NoBit(u32, i32),
-    Is(u32, i32),
-    IsNot(u32, i32),
-    Below(u32, i32),
-    NotNull(u32),
-}
-
-/// A call, and conditions that must all hold. A call may have several rules.
-type Rule = (c_long, &'static [If]);
 
 const CHANGES_NAME: i32 = libc::O_CREAT | libc::O_TRUNC;
 
@@ -113,87 +90,4 @@ pub(super) fn install(what: Traced) -> io::Result<()> {
     // The error number 0 is success.
     filter.rule(HIDES_MEMORY, libc::SECCOMP_RET_ERRNO);
     filter.install()
-}
-
-/// Classic BPF, built without allocating. Jumps count the instructions that they skip.
-pub struct Filter {
-    code: [sock_filter; 384],
-    length: usize,
-}
-
-impl Filter {
-    /// `foreign` is the verdict on the calls of other ABIs.
-    pub fn new(foreign: u32) -> Self {
-        let mut filter = Self { code: [sock_filter { code: 0, jt: 0, jf: 0, k: 0 }; 384], length: 0 };
-        filter.load(ARCHITECTURE);
-        filter.jump(BPF_JEQ, NATIVE, 0, 2);
-        filter.load(NUMBER);
-        filter.jump(BPF_JGE, X32, 0, 1);
-        filter.end(foreign);
-        filter
-    }
-
-    /// Installs it in the calling thread. Calls without a rule are allowed.
-    pub fn install(mut self) -> io::Result<()> {
-        self.end(libc::SECCOMP_RET_ALLOW);
-        let program = libc::sock_fprog { len: self.length as u16, filter: self.code.as_mut_ptr() };
-        // Without SPEC_ALLOW older kernels slow the node down.
-        let (mode, flags) =
-            (c_long::from(libc::SECCOMP_SET_MODE_FILTER), libc::SECCOMP_FILTER_FLAG_SPEC_ALLOW);
-        // SAFETY: `program` points to instructions that outlive the call.
-        let attempt =
-            || checked(unsafe { libc::syscall(libc::SYS_seccomp, mode, flags, &raw const program) });
-        match attempt() {
-            Err(error) if error.raw_os_error() == Some(libc::EACCES) => {
-                // SAFETY: all arguments are numbers.
-                checked(unsafe { libc::prctl(libc::PR_SET_NO_NEW_PRIVS, 1_u64, 0_u64, 0_u64, 0_u64) })?;
-                attempt().map(drop)
-            }
-            result => result.map(drop),
-        }
-    }
-
-    pub fn rule(&mut self, (number, conditions): Rule, verdict: u32) {
-        let length = |condition: &If| if matches!(condition, If::NotNull(_)) { 4 } else { 2 };
-        // The distance to the next rule.
-        let mut rest: u8 = conditions.iter().map(length).sum::<u8>() + 1;
-        self.load(NUMBER);
-        self.jump(BPF_JEQ, number as u32, 0, rest);
-        for condition in conditions {
-            rest -= length(condition);
-            let (offset, test, value, wanted) = match *condition {
-                If::AnyBit(index, bits) => (8 * index, BPF_JSET, bits, true),
-                If::NoBit(index, bits) => (8 * index, BPF_JSET, bits, false),
-                If::Is(index, value) => (8 * index, BPF_JEQ, value, true),
-                If::IsNot(index, value) => (8 * index, BPF_JEQ, value, false),
-                If::Below(index, value) => (8 * index, BPF_JGE, value, false),
-                If::NotNull(index) => {
-                    self.load(ARGUMENTS + 8 * index);
-                    self.jump(BPF_JEQ, 0, 0, 2);
-                    (8 * index + 4, BPF_JEQ, 0, false)
-                }
-            };
-            let (if_true, if_false) = if wanted { (0, rest) } else { (rest, 0) };
-            self.load(ARGUMENTS + offset);
-            self.jump(test, value as u32, if_true, if_false);
-        }
-        self.end(verdict);
-    }
-
-    fn load(&mut self, offset: u32) {
-        self.push(libc::BPF_LD | libc::BPF_W | libc::BPF_ABS, offset, 0, 0);
-    }
-
-    fn jump(&mut self, test: u32, value: u32, if_true: u8, if_false: u8) {
-        self.push(libc::BPF_JMP | test | libc::BPF_K, value, if_true, if_false);
-    }
-
-    fn end(&mut self, verdict: u32) {
-        self.push(libc::BPF_RET | libc::BPF_K, verdict, 0, 0);
-    }
-
-    fn push(&mut self, code: u32, k: u32, jt: u8, jf: u8) {
-        self.code[self.length] = sock_filter { code: code as u16, jt, jf, k };
-        self.length += 1;
-    }
 }

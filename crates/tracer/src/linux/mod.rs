@@ -18,6 +18,5 @@ pub use probe::probe;
 /// The means of tracing, which the simulator uses too.
 pub mod ptrace {
     pub use super::clock::{MONOTONIC_CLOCKS, WALL_CLOCKS, vdso_functions};
-    pub use super::filter::{Filter, If};
     pub use super::tracee::{Answer, Call, Tid};
 }

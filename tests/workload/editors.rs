@@ -34,7 +34,10 @@ fn encodings_and_line_ends_change_nothing() {
         assert_eq!(meaning(&text, save).as_ref(), Ok(&plain), "way {way}");
     }
     let unmarked = meaning(BASE, |text| utf16(text, u16::to_le_bytes)).unwrap_err();
-    assert!(unmarked.contains("looks like UTF-16") && unmarked.contains("save it as UTF-8"), "{unmarked}");
+    assert!(
+        unmarked.contains("without a byte order mark") && unmarked.contains("save it as UTF-8"),
+        "{unmarked}"
+    );
 }
 
 #[test]

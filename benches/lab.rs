@@ -5,7 +5,7 @@
 #[expect(dead_code, reason = "only the tests use keys and the mouse")]
 mod cdp;
 #[path = "../tests/common/mod.rs"]
-#[expect(dead_code, reason = "only the tests require other programs")]
+#[expect(dead_code, unused_imports, reason = "only the tests require other programs")]
 mod common;
 #[path = "../tests/e2e/browser/lab_process.rs"]
 mod lab_process;

@@ -4,7 +4,7 @@
 #[expect(dead_code, reason = "commands need few kinds of history")]
 mod build;
 #[path = "../common/mod.rs"]
-#[expect(dead_code, reason = "these tests need no other program")]
+#[expect(dead_code, unused_imports, reason = "these tests need no other program")]
 mod common;
 #[path = "../../crates/checks/tests/checks/events.rs"]
 mod events;

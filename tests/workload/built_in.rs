@@ -232,3 +232,35 @@ fn none_has_what_looks_like_a_secret() {
         assert_eq!(secrets::mask(text), text, "{name}");
     }
 }
+
+#[test]
+fn the_command_line_prints_a_plain_workload() {
+    let folder = tempfile::tempdir().unwrap();
+    let request = "[[request]]\nat = '1s'\nnode = 'A'\nf = 'write'\nkey = 'k'\nvalue = 'word'\n";
+    let text = format!("{}{request}[chaos]\nfaults = ['partition', 'delay']\nevery = '3s'\n", super::BASE);
+    fs::write(folder.path().join("w.toml"), &text).unwrap();
+    let validate = |words: &str| run(folder.path(), &format!("validate --expand {words}"));
+    let (code, printed, _) = validate("--seed 7 w.toml");
+    assert_eq!(code, 0);
+    assert!(
+        printed.contains("\nseed = 7\n") && printed.contains("node = \"{{ harness }} node lww\""),
+        "{printed}"
+    );
+    insta::assert_snapshot!(
+        "plain",
+        printed.split_once("\n[[fault]]").map(|(_, rest)| format!("[[fault]]{rest}")).unwrap()
+    );
+
+    for (arguments, said) in [
+        ("w.toml w.toml", "one workload at a time"),
+        ("protocols/lab2", "is not a workload"),
+        ("quorum/exercise3", "--var"),
+        (
+            "w.toml --set=load.duration=99s --set=fault.0.every=10ms --set=chaos.every=100ms",
+            "too long for a workload file",
+        ),
+    ] {
+        let (code, printed, told) = validate(arguments);
+        assert!(code == 2 && printed.is_empty() && told.contains(said), "{arguments:?}: {told}");
+    }
+}

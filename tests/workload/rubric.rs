@@ -127,7 +127,7 @@ fn every_mistake_is_shown_where_it_was_made() {
 
 #[test]
 fn shipped_rubrics_are_right_and_conform_to_the_schema() {
-    let validator = crate::schema::Validator::new(parse::schema());
+    let validator = crate::Validator::new(parse::schema());
     let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("workloads/rubrics");
     let mut seen = 0;
     for entry in std::fs::read_dir(folder).unwrap() {
@@ -149,4 +149,28 @@ fn shipped_rubrics_are_right_and_conform_to_the_schema() {
         let json: serde_json::Value = toml::from_str(&BASE.replacen(from, to, 1)).unwrap();
         assert!(!validator.is_valid(&json), "{to}");
     }
+}
+
+#[test]
+fn a_rubric_finds_a_checker_only_beside_its_workload() {
+    let folder = tempfile::tempdir().unwrap();
+    let rubric = |command: &str, more: &str| {
+        std::fs::write(
+            folder.path().join("w.toml"),
+            format!("{}[checkers.seats]\ncommand = {command:?}\n", crate::BASE),
+        )
+        .unwrap();
+        let text = format!(
+            "name = 'r'\n[submission]\nnode = 'sh {{{{ dir }}}}/node.sh'\n[[item]]\nworkload = 'w.toml'\nchecks = {{ seats = 1 }}\n{more}"
+        );
+        std::fs::write(folder.path().join("rubric.toml"), text).unwrap();
+        parse::read(&folder.path().join("rubric.toml")).map_err(|problems| problems.to_string())
+    };
+    std::fs::write(folder.path().join("seats.sh"), "").unwrap();
+    assert_eq!(rubric("sh seats.sh", "").unwrap().items[0].checker_files, [folder.path().join("seats.sh")]);
+    // The current directory has this file.
+    assert!(rubric("sh Cargo.toml", "").unwrap_err().contains("there is no file Cargo.toml"));
+    let changed = rubric("sh seats.sh", "set = { 'checkers.seats.command' = 'sh Cargo.toml' }");
+    assert!(changed.unwrap_err().contains("in the workload's own file"));
+    assert!(rubric("sh seats.sh", "set = { 'checkers.seats.timeout' = '2m' }").is_ok());
 }

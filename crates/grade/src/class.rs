@@ -14,7 +14,7 @@ use parking_lot::Mutex;
 pub use super::blame::ATTEMPTS;
 use super::blame::{self, Judgement};
 pub use super::grading::{Event, Grading};
-use super::journal::{self, Journal, JournalError, KnownResults};
+use super::journal::{self, Journal, KnownResults};
 use super::outputs::{self, folder_of, names};
 use super::plan::Fingerprints;
 use super::prepare::{self, BuildIsolation, PreparedSubmission};
@@ -36,8 +36,6 @@ const POLL: Duration = Duration::from_millis(500);
 /// A class could not be graded.
 #[derive(Debug, thiserror::Error)]
 pub enum GradeError {
-    #[error(transparent)]
-    Journal(#[from] JournalError),
     /// An output could not be written; the message has its path. `AlreadyExists`: a file of the user's is in the way.
     #[error("{0}")]
     Output(#[from] io::Error),
@@ -217,7 +215,7 @@ fn begin(
         records.push(JournalLine::Part(grading.part.clone()));
     }
     for record in records {
-        journal.write(&record)?;
+        journal.append(&record)?;
         known.add(record);
     }
     names::place_runs(files, grading.rubric, &grading.part.submissions).map_err(io)?;
@@ -273,7 +271,7 @@ fn write_down(
 ) -> Result<(), GradeError> {
     with_room(grading.stop, || {
         let state = &mut *state.lock();
-        state.journal.write(record)?;
+        state.journal.append(record)?;
         state.known.add(record.clone());
         let names = [name.to_owned()];
         if let Some(scored) = score(grading.rubric, &names, &state.known).submissions.first() {

@@ -10,7 +10,7 @@ use std::sync::LazyLock;
 use regex::Regex;
 
 use super::fingerprint::Fingerprint;
-use super::journal::{JOURNAL, Journal, JournalError};
+use super::journal::{JOURNAL, Journal};
 pub use super::submission::{Submission, Upload};
 use super::unpack::{self, Allowance, UnpackError};
 use super::{platform, tree};
@@ -32,7 +32,7 @@ pub enum DiscoverError {
     #[error("{}: {source}", path.display())]
     Download { path: PathBuf, source: UnpackError },
     #[error(transparent)]
-    Journal(#[from] JournalError),
+    Journal(io::Error),
     /// A line of a list refers to neither a folder nor a file.
     #[error("{}:{line}: {} is neither a folder nor a file; expected a list with one submission on each line", list.display(), path.display())]
     Listed {
@@ -73,7 +73,7 @@ impl Download {
         }
         fs::create_dir_all(out).map_err(failed(out))?;
         // Another grading may be using the folder.
-        let _lock = Journal::lock(out)?;
+        let _lock = Journal::lock(out).map_err(DiscoverError::Journal)?;
         let folder = OwnFiles::of(out).claim_beside(Path::new(".download")).map_err(failed(out))?;
         tree::remove(&folder).map_err(failed(&folder))?;
         fs::DirBuilder::new().mode(0o700).create(&folder).map_err(failed(&folder))?;

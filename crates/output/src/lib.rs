@@ -6,6 +6,7 @@
 
 pub mod disk;
 pub mod file;
+pub mod journal;
 mod own_files;
 
 pub use own_files::OwnFiles;

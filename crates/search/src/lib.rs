@@ -2,7 +2,6 @@
 
 pub mod crash;
 pub mod hunt;
-mod journal;
 pub mod kind;
 pub mod paths;
 pub mod saved;

@@ -364,7 +364,7 @@ fn merge(args: &GradeArgs, rubric: &Rubric, rubric_text: Option<&str>, out: &Pat
         }
     }
     outputs::names::place_runs(&mut files, rubric, &names).map_err(not_written)?;
-    Journal::begin(out, &known).map_err(broken)?;
+    Journal::create(out, known.records()).map_err(broken)?;
     let class = outputs::write_all(rubric, &names, &known, &mut files).map_err(not_written)?;
     Ok(Some((class, known)))
 }

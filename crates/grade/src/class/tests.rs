@@ -219,10 +219,7 @@ fn a_run_without_results_says_nothing_of_its_isolation() {
 fn a_step_is_repeated_while_the_disk_is_full() {
     let tries = AtomicUsize::new(0);
     let step = || match tries.fetch_add(1, Ordering::Relaxed) {
-        0 => {
-            let source = io::ErrorKind::StorageFull.into();
-            Err(JournalError::Io { path: "grading.jsonl".into(), source }.into())
-        }
+        0 => Err(io::Error::from(io::ErrorKind::StorageFull).into()),
         _ => Err(GradeError::Node("something else".into())),
     };
     let ended = with_room(&|| false, step).map(|()| "done");

@@ -4,9 +4,11 @@ use std::fs;
 use std::io;
 use std::path::{Path, PathBuf};
 
-use crate::journal::{self, JOURNAL, KnownResults};
+use crate::journal::{JOURNAL, KnownResults};
+use crate::record::JournalLine;
 use crate::rubric::Rubric;
 use output::OwnFiles;
+use output::journal::Entry as _;
 use workload::title;
 
 /// The name of the rubric's copy.
@@ -99,7 +101,7 @@ pub fn reserve(out: &Path, submissions: &[String], rubric_text: Option<&str>) ->
     if rubric_text.is_some() {
         files.check(Path::new(RUBRIC), rubric_text)?;
     }
-    drop(journal::open(out)?);
+    drop(output::file::journal(&out.join(JOURNAL), JournalLine::START)?);
     // From now on the list is complete.
     files.adopt(Path::new(JOURNAL))?;
     Ok(files)

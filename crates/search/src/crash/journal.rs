@@ -4,7 +4,7 @@ use serde::{Deserialize, Serialize};
 
 use super::life::Stage;
 use super::summary::Finding;
-use crate::journal::Entry;
+use output::journal::Entry;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
@@ -57,6 +57,6 @@ pub enum Line {
 
 impl Entry for Line {
     const FILE: &str = "crash.jsonl";
-    const SEARCH: &str = "search for crashes";
+    const WORK: &str = "search for crashes";
     const START: &str = "{\"crash\":";
 }

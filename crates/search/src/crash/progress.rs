@@ -11,8 +11,8 @@ use super::frontier::Frontier;
 use super::journal::{Line, Outcome};
 use super::subject::Subject;
 use super::summary::Summary;
-use crate::journal::Journal;
 use checks::CheckMode;
+use output::journal::Journal;
 use run::interrupt::Interrupt;
 use runner::progress::Board;
 
@@ -89,7 +89,7 @@ impl Progress {
 }
 
 pub fn resume(subject: &Subject, options: &Options, board: &Board) -> Result<Progress, String> {
-    let (mut journal, lines) = Journal::open(&options.out)?;
+    let (mut journal, lines) = Journal::open(&options.out).map_err(|error| error.to_string())?;
     let workload = &subject.workload;
     let required =
         workload.checks.iter().filter(|(name, mode)| *mode == CheckMode::Required && name != "crashes");

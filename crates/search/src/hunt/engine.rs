@@ -12,7 +12,6 @@ use super::outcome::{self, Outcome};
 use super::plan::{self, Plan, Schedule};
 use super::subject::Subject;
 use super::summary::{Finding, Summary};
-use crate::journal::Journal;
 use crate::kind::ViolationKind;
 use crate::saved::SavedWorkload;
 use crate::shrink::{Failure, Shrunk, shrink};
@@ -20,6 +19,7 @@ use crate::source::portable;
 use crate::trial::{Trial, Trials, Until};
 use histories::seed::Rng;
 use output::OwnFiles;
+use output::journal::Journal;
 use reports::results::Results;
 use reports::style::clean;
 use runner::progress::Board;
@@ -77,7 +77,7 @@ pub fn hunt(
 ) -> Result<Summary, String> {
     let deadline = Instant::now() + options.time;
     let stop: Stop<'_> = &|| is_interrupted() || trials.obstacle().is_some();
-    let (journal, lines) = Journal::open(&options.out)?;
+    let (journal, lines) = Journal::open(&options.out).map_err(|error| error.to_string())?;
     let summary = Summary {
         workload: subject.name.clone(),
         seed: subject.seed,

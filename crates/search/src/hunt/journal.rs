@@ -4,7 +4,7 @@ use serde::{Deserialize, Serialize};
 
 use super::plan::Plan;
 use super::summary::{Finding, Summary, Tried};
-use crate::journal::Entry;
+use output::journal::{self, Entry};
 
 pub const JOURNAL: &str = "hunt.jsonl";
 
@@ -32,10 +32,8 @@ pub enum Line {
 /// A complete line is not a record.
 pub fn recorded(text: &str) -> Result<Summary, String> {
     let mut summary = Summary::default();
-    for (number, line) in text.split_inclusive('\n').filter(|line| line.ends_with('\n')).enumerate() {
-        match serde_json::from_str(line)
-            .map_err(|_| format!("line {} is not a record of a hunt", number + 1))?
-        {
+    for line in journal::parse(text.as_bytes()).map_err(|why| format!("line {why}"))? {
+        match line {
             Line::Hunt { seed, .. } => summary.seed = seed,
             Line::Run { tried, .. } => summary.tried.add(&tried),
             Line::Found(finding) => {
@@ -49,6 +47,6 @@ pub fn recorded(text: &str) -> Result<Summary, String> {
 
 impl Entry for Line {
     const FILE: &str = JOURNAL;
-    const SEARCH: &str = "hunt";
+    const WORK: &str = "hunt";
     const START: &str = "{\"hunt\":";
 }

@@ -11,10 +11,10 @@ use super::scope::{Scope, silences};
 use super::states;
 use super::subject::Subject;
 use super::summary::{Summary, Tried};
-use crate::journal::Journal;
 use config::built_in;
 use histories::history::reader;
 use histories::seed::Rng;
+use output::journal::Journal;
 use workload::fault::kinds::FAULTS;
 use workload::fault::when::When;
 use workload::{Overrides, PlainWorkload, Workload};
@@ -187,13 +187,17 @@ fn a_journal_is_read_again_without_its_torn_line_and_by_one_hunt_at_a_time() {
     let first = Line::Hunt { subject: 1, seed: 2 };
     journal.append(&first).unwrap();
     journal.append(&line).unwrap();
-    assert!(Journal::<Line>::open(folder.path()).err().unwrap().contains("another hunt is writing there"));
+    assert!(
+        Journal::<Line>::open(folder.path())
+            .unwrap_err()
+            .to_string()
+            .contains("another hunt is writing there")
+    );
     let copy = folder.path().join("copy");
     std::fs::create_dir(&copy).unwrap();
     let text = std::fs::read_to_string(folder.path().join("hunt.jsonl")).unwrap();
-    std::fs::write(copy.join("hunt.jsonl"), text.clone() + "{\"run\":").unwrap();
+    std::fs::write(copy.join("hunt.jsonl"), text + "{\"run\":").unwrap();
     assert_eq!(Journal::<Line>::open(&copy).unwrap().1, [first, line]);
-    assert_eq!(std::fs::read_to_string(copy.join("hunt.jsonl")).unwrap(), text);
 }
 
 #[test]

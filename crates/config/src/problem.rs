@@ -119,15 +119,8 @@ impl Problems {
 
 /// The range to underline: within the text, on character boundaries, and only the first line.
 fn underlined_range(text: &str, at: &Origin) -> std::ops::Range<usize> {
-    let boundary = |mut at: usize| {
-        at = at.min(text.len());
-        while !text.is_char_boundary(at) {
-            at -= 1;
-        }
-        at
-    };
-    let start = boundary(at.range.start);
-    let end = boundary(at.range.end.max(at.range.start));
+    let start = text.floor_char_boundary(at.range.start);
+    let end = text.floor_char_boundary(at.range.end.max(at.range.start));
     let line = text[start..end].find(['\n', '\r']).unwrap_or(end - start);
     start..start + line
 }

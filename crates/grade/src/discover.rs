@@ -235,10 +235,7 @@ fn safe(bare: &str) -> String {
     if name.len() > LONGEST {
         // Several names may share the prefix.
         let whole = Fingerprint::of([bare]);
-        let mut cut = LONGEST - whole.len() - 1;
-        while !name.is_char_boundary(cut) {
-            cut -= 1;
-        }
+        let cut = name.floor_char_boundary(LONGEST - whole.len() - 1);
         name = format!("{}-{whole}", &name[..cut]);
     }
     if name.is_empty() { "_".to_owned() } else { name }

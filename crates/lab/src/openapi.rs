@@ -68,7 +68,7 @@ const ROUTES: &[(&str, &str, &str, Option<&str>)] = &[
 pub(super) fn describe() -> Json {
     let mut paths = Map::new();
     for (method, path, about, example) in ROUTES {
-        let names = path.split('/').filter_map(|part| part.strip_prefix('{')?.strip_suffix('}'));
+        let names = path.split('/').filter_map(|part| part.strip_circumfix('{', '}'));
         let parameter = |name: &str| {
             let mut schema = json!({"type": "string"});
             if name == "action" {

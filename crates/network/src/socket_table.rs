@@ -32,7 +32,7 @@ pub fn table(protocol: &str) -> io::Result<Vec<Row>> {
 pub fn held_by(pid: u32) -> Vec<u32> {
     let inode = |file: std::fs::DirEntry| {
         let target = std::fs::read_link(file.path()).ok()?;
-        target.to_str()?.strip_prefix("socket:[")?.strip_suffix(']')?.parse().ok()
+        target.to_str()?.strip_circumfix("socket:[", ']')?.parse().ok()
     };
     std::fs::read_dir(format!("/proc/{pid}/fd")).into_iter().flatten().flatten().filter_map(inode).collect()
 }

@@ -200,8 +200,7 @@ pub fn cell_of(text: &str) -> String {
 pub fn fenced(text: &str) -> String {
     let mut text = clean(text);
     if text.len() > PROOF_LIMIT {
-        let end = (0..=PROOF_LIMIT).rev().find(|at| text.is_char_boundary(*at)).unwrap_or(0);
-        text.truncate(end);
+        text.truncate(text.floor_char_boundary(PROOF_LIMIT));
         text.push('…');
     }
     let longest = text.split(|letter| letter != '`').map(str::len).max().unwrap_or(0);

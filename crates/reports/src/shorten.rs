@@ -56,8 +56,7 @@ fn cut(text: &str, limit: usize) -> String {
     if text.len() <= limit {
         return text.to_owned();
     }
-    let boundary = |near: usize| (0..=near).rfind(|at| text.is_char_boundary(*at)).unwrap_or(0);
-    let (head, tail) = (boundary(limit / 5), boundary(text.len() - limit / 10));
+    let [head, tail] = [limit / 5, text.len() - limit / 10].map(|near| text.floor_char_boundary(near));
     format!("{}… ({} more bytes) …{}", &text[..head], tail - head, &text[tail..])
 }
 

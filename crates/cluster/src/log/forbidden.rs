@@ -46,7 +46,8 @@ impl Search {
             text = (std::mem::take(&mut self.before) + &*text).into();
         }
         if !is_last {
-            self.before = text[boundary(&text, text.len().saturating_sub(OVERLAP_BYTES))..].to_owned();
+            self.before =
+                text[text.floor_char_boundary(text.len().saturating_sub(OVERLAP_BYTES))..].to_owned();
             text.to_mut().push('\n');
         }
         for (index, Pattern { regex, except }) in patterns.iter().enumerate() {
@@ -59,8 +60,8 @@ impl Search {
             let (shown, is_allowed) = self.in_line.entry(index).or_default();
             *is_allowed |= except.iter().any(|exception| exception.is_match_at(&text, from));
             if let Some(at) = found.filter(|_| shown.is_none()) {
-                let around =
-                    boundary(&text, at.saturating_sub(SHOWN_BYTES))..boundary(&text, at + SHOWN_BYTES);
+                let around = text.floor_char_boundary(at.saturating_sub(SHOWN_BYTES))
+                    ..text.floor_char_boundary(at + SHOWN_BYTES);
                 *shown = Some(text[around].trim_end().to_owned());
             }
             // A later part may have the exception.
@@ -74,9 +75,4 @@ impl Search {
         }
         matches
     }
-}
-
-/// The last boundary of characters up to the byte `at`.
-fn boundary(text: &str, at: usize) -> usize {
-    (0..=at.min(text.len())).rfind(|at| text.is_char_boundary(*at)).unwrap_or(0)
 }

@@ -63,7 +63,7 @@ impl Channel {
         let text = serde_json::to_string(&**message).unwrap_or_default();
         let mut rest = text.as_str();
         while !rest.is_empty() {
-            let (piece, after) = rest.split_at(boundary(rest, PART_BYTES));
+            let (piece, after) = rest.split_at(rest.floor_char_boundary(PART_BYTES));
             rest = after;
             let part = Message::Part { text: piece.to_owned(), more: !rest.is_empty() };
             self.outgoing.push_back(Arc::new(part));
@@ -170,13 +170,6 @@ impl Channel {
         };
         self.outgoing.range(range).take_while(fits).cloned().collect()
     }
-}
-
-/// The greatest boundary between characters of `text` that is not above `limit`.
-fn boundary(text: &str, limit: usize) -> usize {
-    let limit = limit.min(text.len());
-    // Always succeeds, as 0 is a boundary.
-    (0..=limit).rev().find(|at| text.is_char_boundary(*at)).unwrap_or(limit)
 }
 
 #[cfg(test)]

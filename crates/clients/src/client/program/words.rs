@@ -235,13 +235,12 @@ fn is_wrapped(json: &Json) -> bool {
     match json {
         Json::Null | Json::Number(_) => false,
         // A damaged value may be any text, and is for the checks to judge.
-        Json::String(text) => MARKS
-            .iter()
-            .filter_map(|(open, close)| text.strip_prefix(open)?.strip_suffix(close))
-            .any(|inner| {
+        Json::String(text) => {
+            MARKS.iter().filter_map(|(open, close)| text.strip_circumfix(open, close)).any(|inner| {
                 !inner.is_empty()
                     && inner.chars().all(|letter| letter.is_ascii_alphanumeric() || "'. ".contains(letter))
-            }),
+            })
+        }
         Json::Bool(_) | Json::Array(_) | Json::Object(_) => true,
     }
 }

@@ -29,10 +29,7 @@ impl Replica {
             String::new()
         } else {
             (install.sent, install.since_ms) = (true, now_ms);
-            let mut end = install.text.len().min(install.have + PART_BYTES);
-            while !install.text.is_char_boundary(end) {
-                end += 1;
-            }
+            let end = install.text.ceil_char_boundary(install.have + PART_BYTES);
             install.text[install.have..end].to_owned()
         };
         let (index, last_term) = (install.index, install.last_term);

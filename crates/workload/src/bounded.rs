@@ -1,8 +1,7 @@
 //! Evaluates a template in a forked process with limited memory and time.
 //!
-//! The template engine counts steps, but one step can double a text, repeat a list or compare two huge ones, already while
-//! constants are folded, and its parser recurses for each operator. Rust cannot recover from exhausted memory or stack, so
-//! only a process of its own bounds every such way.
+//! The fuel of the template engine does not bound a comparison of nested lists, and its compiler recurses for each operator.
+//! Rust cannot recover from exhausted memory or stack, so only a process of its own bounds every such way.
 
 use std::io::{self, Read as _, Write as _};
 use std::os::fd::AsRawFd as _;

@@ -17,8 +17,6 @@ use config::{Field, did_you_mean, list};
 const MAX_RENDERED: usize = 64 << 10;
 /// The most that all variables may become together, and all files and environment variables of a node, in bytes.
 const MAX_TOTAL: usize = 1 << 20;
-/// The most instructions that rendering a template may take.
-const MAX_STEPS: u64 = 20_000;
 
 /// The variables in a node's templates in addition to `[vars]`.
 pub const NODE_NAMES: &[&str] = &[
@@ -72,7 +70,6 @@ static ENVIRONMENT: LazyLock<Environment<'static>> = LazyLock::new(|| {
     let mut environment = Environment::new();
     environment.set_undefined_behavior(UndefinedBehavior::Strict);
     environment.set_debug(true);
-    environment.set_fuel(Some(MAX_STEPS));
     environment.set_recursion_limit(50);
     // A list has no textual form that a program would understand.
     environment.set_formatter(|out, state, value| match value.kind() {
@@ -244,7 +241,6 @@ fn explain(error: &minijinja::Error, template: &str) -> TemplateError {
     }
     let message = match error.kind() {
         ErrorKind::UndefinedError => format!("uses an undefined value ({detail})"),
-        ErrorKind::OutOfFuel => "takes too many steps".to_owned(),
         _ => format!("is a bad template: {detail}"),
     };
     TemplateError { message, hint: "here".to_owned(), range }

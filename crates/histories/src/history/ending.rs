@@ -1,10 +1,6 @@
 //! What the harness knew at the end of a run, and its operations do not tell.
 
-use std::collections::BTreeMap;
-
 use serde::{Deserialize, Serialize};
-
-use super::model::{History, Op};
 
 /// The `f` of its line.
 pub const EVENT: &str = "ending";
@@ -34,21 +30,4 @@ pub struct Ending {
     /// The versions with which every node has the command, environment and files of the initial one.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub same_versions: Vec<String>,
-}
-
-/// The time of the last snapshot before the restart of the ending, if each node held the same after it.
-pub(super) fn unchanged_since_ns(history: &History) -> Option<u64> {
-    let (restarted_ms, finals) = (history.ending.as_ref()?.restarted_ms?, history.final_snapshots());
-    let earlier =
-        history.ops.iter().filter(|op| op.snapshot.is_some() && op.end_ns() / 1_000_000 <= restarted_ms);
-    let before: BTreeMap<_, &Op> = earlier.filter_map(|op| Some((op.node.as_ref()?, op))).collect();
-    let probes = history.ops.iter().filter(|op| op.probed().is_some());
-    let probed = Vec::from_iter(probes.filter_map(|op| op.key.as_ref()));
-    let unchanged = finals.iter().map(|(node, after)| {
-        let before = *before.get(node)?;
-        let [held, holds] = [before, after]
-            .map(|op| op.snapshot.iter().flat_map(|all| all.iter()).filter(|(key, _)| !probed.contains(key)));
-        held.eq(holds).then(|| before.end_ns())
-    });
-    unchanged.collect::<Option<Vec<u64>>>()?.into_iter().max()
 }

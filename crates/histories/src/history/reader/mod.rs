@@ -16,6 +16,7 @@ mod older;
 mod operations;
 mod problem;
 
+use std::collections::BTreeMap;
 use std::fs::File;
 use std::io::{BufRead, Read};
 use std::path::Path;
@@ -25,7 +26,7 @@ use self::operations::Operations;
 #[doc(hidden)]
 pub use self::operations::{REFUSAL, STALE_TOKEN, UNCONFIRMED};
 pub use self::problem::{MAX_LINE, Problem, ReadError};
-use super::model::{History, Phase};
+use super::model::{History, Op, Phase};
 use super::sent::SentWrites;
 use super::syntax::bytes::Bytes;
 use super::syntax::decode::decoded;
@@ -128,7 +129,24 @@ impl Reader {
             .retain(|suspension| done_ns.is_none_or(|done_ns| suspension.began_ns() < done_ns));
         // The lab goes on after an ending.
         history.ending.take_if(|_| done_ns.is_none());
-        history.unchanged_since_ns = super::ending::unchanged_since_ns(&history);
+        history.unchanged_since_ns = unchanged_since_ns(&history);
         history
     }
+}
+
+/// The time of the last snapshot before the restart of the ending, if each node held the same after it.
+fn unchanged_since_ns(history: &History) -> Option<u64> {
+    let (restarted_ms, finals) = (history.ending.as_ref()?.restarted_ms?, history.final_snapshots());
+    let earlier =
+        history.ops.iter().filter(|op| op.snapshot.is_some() && op.end_ns() / 1_000_000 <= restarted_ms);
+    let before: BTreeMap<_, &Op> = earlier.filter_map(|op| Some((op.node.as_ref()?, op))).collect();
+    let probes = history.ops.iter().filter(|op| op.probed().is_some());
+    let probed = Vec::from_iter(probes.filter_map(|op| op.key.as_ref()));
+    let unchanged = finals.iter().map(|(node, after)| {
+        let before = *before.get(node)?;
+        let [held, holds] = [before, after]
+            .map(|op| op.snapshot.iter().flat_map(|all| all.iter()).filter(|(key, _)| !probed.contains(key)));
+        held.eq(holds).then(|| before.end_ns())
+    });
+    unchanged.collect::<Option<Vec<u64>>>()?.into_iter().max()
 }

@@ -135,7 +135,8 @@ def under_harness(binary, name, folder, containers):
 
 def compare(name, top, image, binary):
     """Prints the table of one file, and tells whether it is as recorded."""
-    project = f"{image}-{name}"
+    # Without the name of the image, which looks like a password in .env and is therefore masked.
+    project = f"probe{os.urandom(4).hex()}-{name}"
     with socket.create_server(("", 0)) as free:
         port = free.getsockname()[1]
     variables = f"COMPOSE_PROJECT_NAME={project}\nIMAGE={image}\nPORT={port}\nNET=10.{random.randrange(160, 250)}.{random.randrange(256)}\n"

@@ -75,10 +75,11 @@ impl<Line: Entry> Journal<Line> {
         Ok(Self { file, path, length, lines: PhantomData })
     }
 
-    /// The same, with its lines.
+    /// The same, with its lines. An incomplete last one is removed.
     pub fn open(folder: &Path) -> io::Result<(Self, Vec<Line>)> {
         let journal = Self::lock(folder)?;
         let lines = read(&journal.path)?;
+        journal.file.set_len(journal.length).map_err(at(&journal.path))?;
         Ok((journal, lines))
     }
 

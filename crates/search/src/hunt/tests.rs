@@ -196,8 +196,9 @@ fn a_journal_is_read_again_without_its_torn_line_and_by_one_hunt_at_a_time() {
     let copy = folder.path().join("copy");
     std::fs::create_dir(&copy).unwrap();
     let text = std::fs::read_to_string(folder.path().join("hunt.jsonl")).unwrap();
-    std::fs::write(copy.join("hunt.jsonl"), text + "{\"run\":").unwrap();
+    std::fs::write(copy.join("hunt.jsonl"), text.clone() + "{\"run\":").unwrap();
     assert_eq!(Journal::<Line>::open(&copy).unwrap().1, [first, line]);
+    assert_eq!(std::fs::read_to_string(copy.join("hunt.jsonl")).unwrap(), text);
 }
 
 #[test]

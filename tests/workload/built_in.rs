@@ -5,6 +5,7 @@ use std::path::Path;
 use std::process::Command;
 
 use config::built_in;
+use workload::{Overrides, PlainWorkload, Workload};
 
 /// The exit code, standard output and standard error of the binary, run in `folder`.
 fn run(folder: &Path, words: &str) -> (i32, String, String) {
@@ -241,7 +242,9 @@ fn the_command_line_prints_a_plain_workload() {
     fs::write(folder.path().join("w.toml"), &text).unwrap();
     let validate = |words: &str| run(folder.path(), &format!("validate --expand {words}"));
     let (code, printed, _) = validate("--seed 7 w.toml");
-    assert_eq!(code, 0);
+    let overrides = Overrides { seed: Some(7), ..Overrides::default() };
+    let workload = Workload::parse(&text, Path::new("w.toml"), &overrides).unwrap();
+    assert_eq!((code, &printed), (0, &PlainWorkload::of(&workload).to_string()));
     assert!(
         printed.contains("\nseed = 7\n") && printed.contains("node = \"{{ harness }} node lww\""),
         "{printed}"

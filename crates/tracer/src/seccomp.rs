@@ -114,6 +114,11 @@ impl Filter {
         self.end(verdict);
     }
 
+    /// The rules so far, for tests of ABIs that this machine cannot run.
+    pub fn instructions(&self) -> &[sock_filter] {
+        &self.code[..self.length]
+    }
+
     fn load(&mut self, offset: u32) {
         self.push(libc::BPF_LD | libc::BPF_W | libc::BPF_ABS, offset, 0, 0);
     }

@@ -619,7 +619,7 @@ fn only_with_may_diverge_a_killed_node_may_have_replicated_to_some_nodes() {
             .ends(&[new], &[new], &[old])
     };
     for durability in ["memory", "replicated"] {
-        assert_eq!(told_a(durability).promising(serde_json::json!({})).kinds("convergence"), ["diverged"]);
+        assert_eq!(told_a(durability).kinds("convergence"), ["diverged"]);
         assert_eq!(
             [excused(told_a(durability), "convergence"), excused(told_a(durability), "lww")],
             [Some(1); 2]

@@ -24,17 +24,14 @@ struct Calls {
     joint: Option<c_long>,
 }
 
-const CALLS: [Calls; 2] = if cfg!(target_arch = "aarch64") {
-    [
-        Calls { abi: AARCH64, refused: [217, 218, 219, 0, 425], sockets: [198, 199], joint: None },
-        Calls { abi: ARM, refused: [309, 310, 311, 243, 425], sockets: [281, 288], joint: None },
-    ]
-} else {
-    [
-        Calls { abi: X86_64, refused: [248, 249, 250, 206, 425], sockets: [41, 53], joint: None },
-        Calls { abi: I386, refused: [286, 287, 288, 245, 425], sockets: [359, 360], joint: Some(102) },
-    ]
-};
+const OF_ARM: [Calls; 2] = [
+    Calls { abi: AARCH64, refused: [217, 218, 219, 0, 425], sockets: [198, 199], joint: None },
+    Calls { abi: ARM, refused: [309, 310, 311, 243, 425], sockets: [281, 288], joint: None },
+];
+const OF_X86: [Calls; 2] = [
+    Calls { abi: X86_64, refused: [248, 249, 250, 206, 425], sockets: [41, 53], joint: None },
+    Calls { abi: I386, refused: [286, 287, 288, 245, 425], sockets: [359, 360], joint: Some(102) },
+];
 
 /// The families of sockets that programs have on every machine.
 const FAMILIES: [libc::c_int; 4] = [libc::AF_UNIX, libc::AF_INET, libc::AF_INET6, libc::AF_NETLINK];
@@ -48,11 +45,15 @@ pub(super) fn forbid() -> io::Result<()> {
     // SAFETY: without a name, keyctl(2) takes only integers here.
     unsafe { libc::syscall(libc::SYS_keyctl, JOIN_SESSION_KEYRING, 0) };
 
+    filter(if cfg!(target_arch = "aarch64") { &OF_ARM } else { &OF_X86 }).install_with(0).map(drop)
+}
+
+fn filter(abis: &[Calls]) -> Filter {
     let mut filter = Filter::of_all_abis();
     let [missing, no_family] =
         [libc::ENOSYS, libc::EAFNOSUPPORT].map(|errno| libc::SECCOMP_RET_ERRNO | errno as u32);
     let [unix, inet, inet6, netlink] = FAMILIES.map(|family| If::IsNot(0, family));
-    for (calls, variant) in CALLS.iter().flat_map(|calls| [(calls, 0), (calls, X32)]) {
+    for (calls, variant) in abis.iter().flat_map(|calls| [(calls, 0), (calls, X32)]) {
         let abi = If::Abi(calls.abi);
         for number in calls.refused {
             filter.rule((number | variant, &[abi]), missing);
@@ -65,7 +66,7 @@ pub(super) fn forbid() -> io::Result<()> {
             filter.rule((number | variant, &[abi, If::Is(0, call)]), missing);
         }
     }
-    filter.install_with(0).map(drop)
+    filter
 }
 
 #[cfg(test)]
@@ -89,6 +90,39 @@ mod tests {
             [keys, made, ring]
         });
         assert_eq!(tried.join().unwrap(), [(-1, Some(libc::ENOSYS)); 3]);
+    }
+
+    /// What the filter of `abis` returns for a call without arguments, as the kernel would run it.
+    fn decision(abis: &[Calls], abi: u32, number: c_long) -> u32 {
+        let (filter, mut at, mut value) = (filter(abis), 0, 0);
+        while let Some(&libc::sock_filter { code, jt, jf, k }) = filter.instructions().get(at) {
+            at += 1;
+            match u32::from(code) {
+                libc::BPF_RET => return k,
+                code if code == libc::BPF_JMP | libc::BPF_JEQ => {
+                    at += usize::from(if value == k { jt } else { jf })
+                }
+                // `struct seccomp_data` begins with these two.
+                libc::BPF_ABS => value = *[number as u32, abi].get(k as usize / 4).unwrap_or(&0),
+                code => panic!("unexpected instruction {code:#x}"),
+            }
+        }
+        libc::SECCOMP_RET_ALLOW
+    }
+
+    #[test]
+    fn the_calls_are_refused_on_every_architecture() {
+        let refusal = libc::SECCOMP_RET_ERRNO | libc::ENOSYS as u32;
+        for abis in [&OF_X86, &OF_ARM] {
+            for calls in abis {
+                assert!(calls.refused.iter().all(|number| decision(abis, calls.abi, *number) == refusal));
+            }
+        }
+        // Number 0 is io_setup(2) on aarch64, and read(2) on x86-64.
+        assert_eq!(
+            [decision(&OF_ARM, AARCH64, 0), decision(&OF_X86, X86_64, 0)],
+            [refusal, libc::SECCOMP_RET_ALLOW]
+        );
     }
 
     #[test]

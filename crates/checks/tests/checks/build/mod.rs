@@ -178,7 +178,10 @@ impl Build {
     }
 
     pub fn judge(&self, check: &str) -> CheckResult {
-        find(check).unwrap().check(&self.parse())
+        let mut history = self.parse();
+        // The reader would allow it all that runs were allowed before they had promises.
+        history.promises = history.declared.promises.clone().unwrap_or_default();
+        find(check).unwrap().check(&history)
     }
 
     /// The kinds of violation, sorted.

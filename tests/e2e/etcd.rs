@@ -62,7 +62,8 @@ fn serializable_reads_over_grpc_are_not_linearizable() {
     std::fs::write(&file, example.replace("```", "").replace("false", "true")).unwrap();
     let fault = "--set=fault=[{ at = '1s', for = '8s', partition = { isolate = 'leader' } }]";
     // A write holds up its client at the old leader, so each of the few reads there has to meet a key that has changed.
-    let load = "--set=load={ clients = 9, rate = 100, duration = '11s', keys = 1, rotate = 'never', mix = { read = 4, write = 1 } }";
+    // Writes still time out just after the partition, and one of them at the end would leave the only key undecided.
+    let load = "--set=load={ clients = 9, rate = 100, duration = '16s', keys = 1, rotate = 'never', mix = { read = 4, write = 1 } }";
     let more = [&format!("--protocol={}", file.path().display()), fault, load];
     let ended = run("etcd-grpc", &more.map(str::to_owned));
     ended.expect_code(1);

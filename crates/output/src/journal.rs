@@ -41,9 +41,12 @@ pub fn parse<Line: Entry>(text: &[u8]) -> Result<Vec<Line>, String> {
 pub fn read<Line: Entry>(path: &Path) -> io::Result<Vec<Line>> {
     match fs::read(path) {
         Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(Vec::new()),
-        text => parse(&text.map_err(at(path))?)
-            .map_err(|why| io::Error::other(format!("{}:{why}", path.display()))),
+        text => parse_file(path, &text.map_err(at(path))?),
     }
+}
+
+fn parse_file<Line: Entry>(path: &Path, text: &[u8]) -> io::Result<Vec<Line>> {
+    parse(text).map_err(|why| io::Error::other(format!("{}:{why}", path.display())))
 }
 
 /// A journal that no other process can write meanwhile.
@@ -63,6 +66,10 @@ impl<Line: Entry> Journal<Line> {
     /// # Errors
     /// `AlreadyExists`: a file of the user's has its name.
     pub fn lock(folder: &Path) -> io::Result<Self> {
+        Self::lock_and_read(folder).map(|(journal, _)| journal)
+    }
+
+    fn lock_and_read(folder: &Path) -> io::Result<(Self, Vec<u8>)> {
         let path = folder.join(Line::FILE);
         fs::create_dir_all(folder).map_err(at(&path))?;
         let file = Flock::lock(file::journal(&path, Line::START)?, FlockArg::LockExclusiveNonblock);
@@ -72,13 +79,13 @@ impl<Line: Entry> Journal<Line> {
         })?;
         let text = fs::read(&path).map_err(at(&path))?;
         let length = text.iter().rposition(|byte| *byte == b'\n').map_or(0, |end| end as u64 + 1);
-        Ok(Self { file, path, length, lines: PhantomData })
+        Ok((Self { file, path, length, lines: PhantomData }, text))
     }
 
-    /// The same, with its lines. An incomplete last one is removed.
+    /// Like [`lock`](Self::lock), with its lines. An incomplete last one is removed.
     pub fn open(folder: &Path) -> io::Result<(Self, Vec<Line>)> {
-        let journal = Self::lock(folder)?;
-        let lines = read(&journal.path)?;
+        let (journal, text) = Self::lock_and_read(folder)?;
+        let lines = parse_file(&journal.path, &text)?;
         journal.file.set_len(journal.length).map_err(at(&journal.path))?;
         Ok((journal, lines))
     }

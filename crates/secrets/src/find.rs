@@ -44,6 +44,20 @@ static PLACES: LazyLock<Regex> = LazyLock::new(|| {
     Regex::new(&places.join("|")).unwrap()
 });
 
+/// Passwords in flags that mean something else to other programs, as `-u` and `-p` do to Docker.
+static LOGINS: LazyLock<Regex> = LazyLock::new(|| {
+    let login = |program: &str, flag: &str, user: &str| {
+        let value = format!(r#"'{user}([^'\n]+)|\\?"{user}([^"\\\n]+)|{user}([^\s"'\\]+)"#);
+        format!(r"(?-u:\b)(?:{program})(?: [^\n|;]*?)? (?:{flag})(?:{value})")
+    };
+    let logins = [
+        login("curl|etcdctl", "-u ?|--user[ =]", r#"[^\s:"'\[]*:"#),
+        login("(?:mysql|mariadb)(?:-?admin|-?dump)?", "-p", ""),
+    ];
+    // As above.
+    Regex::new(&logins.join("|")).unwrap()
+});
+
 /// Whether a search for `value` finds nothing else. A word such as `postgres` is masked only where it stands as a credential.
 pub fn is_distinctive(value: &str) -> bool {
     let is_word = value.bytes().all(|byte| byte.is_ascii_lowercase());
@@ -118,6 +132,14 @@ pub fn credentials(text: &str) -> Vec<(&str, Range<usize>)> {
             || is_given && !is_verb && is_credential(word, value.as_str());
         from = if is_found { place.end } else { name.map_or(place.end, |it| it.end()) };
         all.extend(is_found.then_some((word.trim_start_matches('-'), place)));
+    }
+    if ["curl ", "etcdctl ", "mysql", "mariadb"].iter().any(|program| text.contains(program)) {
+        let values = LOGINS.captures_iter(text).filter_map(|found| found.iter().flatten().last());
+        all.extend(
+            values.filter(|it| is_credential("password", it.as_str())).map(|it| ("password", it.range())),
+        );
+        all.sort_by_key(|(_, place)| place.start);
+        all.dedup_by(|(_, later), (_, earlier)| later.start < earlier.end);
     }
     all
 }

@@ -17,6 +17,12 @@ fn a_credential_is_masked_by_its_place() {
         ("*2 $4 AUTH $7 hunter2", "*2 $4 AUTH [secret]"),
         ("CREATE USER ann PASSWORD 'x y'", "CREATE USER ann PASSWORD '[secret]'"),
         ("requirepass foobared", "requirepass [secret]"),
+        ("curl -s -u ann:x7 http://a/?pass=y8", "curl -s -u ann:[secret] http://a/?pass=[secret]"),
+        ("curl -d pass=y8 -u 'ann:x 7'", "curl -d pass=[secret] -u 'ann:[secret]'"),
+        ("curl -u secret:x7", "curl -u secret:[secret]"),
+        ("etcdctl --user=root:x7 get k", "etcdctl --user=root:[secret] get k"),
+        ("mysql -uroot -px7 -P3306 db", "mysql -uroot -p[secret] -P3306 db"),
+        (r#""mariadb-admin -p\"x 7\" ping""#, r#""mariadb-admin -p\"[secret]\" ping""#),
     ] {
         assert_eq!([mask(text), mask(masked)], [masked; 2]);
     }
@@ -31,6 +37,8 @@ fn settings_data_and_sentences_stay() {
         "If the other rules pass: vote once in a term",
         "password authentication failed for http://ann@db:5432/",
         "kv --auth trust --password {{ word }} --secret \"$SECRET\" --password-file /run/x",
+        "docker run -u app:app -p3306:3306 mysql",
+        "mysql -p db; curl -u ann:$WORD; curl -u [secret:LOGIN]; mkdir -pv x",
     ] {
         assert_eq!(mask(text), text);
     }
@@ -70,6 +78,7 @@ fn a_plain_word_is_concealed_only_as_a_credential() {
         conceal("command", "postgres -U postgres://a:postgres@b"),
         "postgres -U postgres://a:[secret:PG_PASSWORD]@b"
     );
+    assert_eq!(conceal("command", "mysql -ppostgres"), "mysql -p[secret:PG_PASSWORD]");
     assert_eq!(reveal("x [secret:PG_PASSWORD] [secret]").unwrap(), "x postgres [secret]");
     assert!(for_child().contains(&("HARNESS_SECRET_PG_PASSWORD".to_owned(), "postgres".to_owned())));
     assert_eq!(reveal("[secret:NOT_SET_ANYWHERE]"), Err("NOT_SET_ANYWHERE".to_owned()));

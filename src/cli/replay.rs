@@ -127,8 +127,8 @@ fn time_of(moment: Moment, folder: &Path, results: &Results) -> Result<u64, Stri
 }
 
 fn answered_ns(history: &History, index: u64) -> Option<u64> {
-    let op = history.op(index).or_else(|| history.ops.iter().find(|op| op.end_index == Some(index)));
-    op.map(|op| op.returned_ns.unwrap_or(op.invoked_ns)).or_else(|| Some(history.delivery(index)?.time_ns))
+    let op = history.op(index).or_else(|| history.ops.iter().find(|op| op.end_index() == Some(index)));
+    op.map(|op| op.returned_ns().unwrap_or(op.invoked_ns)).or_else(|| Some(history.delivery(index)?.time_ns))
 }
 
 fn nodes(replay: &Replay) -> String {

@@ -195,7 +195,7 @@ fn completed(mut results: Results, record: &History, input: &Input) -> Results {
     let name = input.name().display().to_string();
     // It has been read before. If that fails now, only the name and the seed are missing.
     let (workload, seed) = input.read().map(folder::named).unwrap_or_default();
-    let ends_ns = record.ops.iter().map(|op| op.returned_ns.unwrap_or(op.invoked_ns));
+    let ends_ns = record.ops.iter().map(|op| op.returned_ns().unwrap_or(op.invoked_ns));
     results.workload = workload.unwrap_or_else(|| name.clone());
     results.seed = seed.unwrap_or(0);
     results.duration_ms = ends_ns.max().unwrap_or(0) / 1_000_000;

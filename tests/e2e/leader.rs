@@ -14,7 +14,7 @@ fn fault(at: &str, lasts: &str, more: &str) -> String {
 fn leader_at(history: &History, moment_ns: u64) -> String {
     let said = history.ops.iter().filter(|op| &*op.f == "status" && op.end_ns() <= moment_ns);
     let leads = said.filter_map(|op| {
-        let claim = op.claim.as_ref().filter(|claim| claim.leads())?;
+        let claim = op.claim().filter(|claim| claim.leads())?;
         Some((claim.term, op.end_ns(), op.node.as_deref()?.to_owned()))
     });
     leads.max().unwrap_or_else(|| panic!("nobody led at {moment_ns}")).2

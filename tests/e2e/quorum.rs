@@ -65,13 +65,13 @@ fn every_node_is_killed_in_turn() {
     );
     // The first write follows the first election. Acknowledgements have the leader, the number of replicas and the term.
     let first_write = ok(&history, "write").map(|op| op.invoked_ns).min().unwrap();
-    let leads = |op: &&Op| op.claim.as_ref().is_some_and(|claim| claim.leads());
+    let leads = |op: &&Op| op.claim().is_some_and(|claim| claim.leads());
     assert!(ok(&history, "status").filter(leads).any(|op| op.end_ns() < first_write));
     let mut leaders = BTreeSet::new();
     for op in ok(&history, "write").chain(ok(&history, "delete")) {
-        let claim = op.claim.as_ref().unwrap_or_else(|| panic!("{op:?} claims nothing"));
+        let claim = op.claim().unwrap_or_else(|| panic!("{op:?} claims nothing"));
         assert_eq!((claim.achieved, claim.leader.as_deref()), (Some(true), op.node.as_deref()), "{op:?}");
-        assert!(claim.acks >= Some(2) && op.version.is_some(), "{op:?}");
+        assert!(claim.acks >= Some(2) && op.version().is_some(), "{op:?}");
         assert!(&*op.f == "write" || op.value.is_nil());
         leaders.insert((claim.term.unwrap(), claim.leader.clone().unwrap()));
     }

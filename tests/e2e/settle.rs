@@ -190,7 +190,7 @@ fn the_wait_ends_if_only_unrecorded_looks_differ() {
     assert_eq!(check(&results, "convergence")["violations"][0]["kind"], "diverged", "{results:#}");
     // Each relapse takes two looks.
     let history = reader::read(&lab.history()).unwrap();
-    let recorded = history.ops.iter().filter(|op| op.snapshot.is_some() && op.node.as_deref() == Some("A"));
+    let recorded = history.ops.iter().filter(|op| op.snapshot().is_some() && op.node.as_deref() == Some("A"));
     assert!(
         recorded.count() < 2 * history.ending.as_ref().unwrap().relapses as usize,
         "every look was recorded"

@@ -7,7 +7,7 @@ use serde_json::Value as Json;
 
 use clients::client::{Answer, Request};
 use histories::history::spelling::{Spelling, detect_versions};
-use histories::history::{History, Op, Outcome};
+use histories::history::{Body, History, Name, Op, Outcome};
 
 /// The successful operations so far, as a run records them.
 pub(super) struct Answers {
@@ -36,23 +36,16 @@ impl Answers {
         let returned = self.began.elapsed();
         let ns = |time: Duration| u64::try_from(time.as_nanos()).unwrap_or(u64::MAX);
         self.fields.extend(answer.parsed_fields().map(|fields| (index, fields)));
-        self.history.ops.push(Op {
-            index: index as u64,
-            end_index: Some(index as u64),
-            process: 0,
-            f: request.f.into(),
-            key: Some(request.key).filter(|key| !key.is_empty()).map(Arc::from),
-            value: answer.value.clone(),
-            node: Some(node.into()),
-            version: answer.version.clone(),
-            invoked_ns: ns(returned.saturating_sub(time)),
-            returned_ns: Some(ns(returned)),
-            outcome: Outcome::Ok,
-            error: None,
-            snapshot: answer.snapshot.clone(),
-            claim: None,
-            entries: None,
-        });
+        let mut op = Op::invoked(index as u64, ns(returned.saturating_sub(time)), 0, request.f.into());
+        op.key = Some(request.key).filter(|key| !key.is_empty()).map(Name::new);
+        (op.value, op.node) = (answer.value.clone(), Some(node.into()));
+        op.complete(index as u64, ns(returned), Outcome::Ok);
+        op.set_version(answer.version);
+        if let Some(held) = &answer.snapshot {
+            let held = held.iter().map(|(key, held)| (Name::new(key), held.clone()));
+            op.details_mut().body = Body::Snapshot(Arc::new(held.collect()));
+        }
+        self.history.ops.push(op);
     }
 
     /// Whether a response had a version at the protocol's location.

@@ -27,7 +27,6 @@ pub struct Check {
     pub must_see: &'static [Sight],
     /// Whether its violations are proofs however slow the machine was: it compares values and does not depend on time.
     pub timeless: bool,
-    pub scope: Scope,
     /// The loads that it can judge.
     pub loads: &'static [&'static Load],
     pub understands: Understands,
@@ -52,17 +51,6 @@ pub struct Check {
     pub plain: Option<&'static Registration>,
     /// If `check` judges each node by itself: the same promise to a client that changes nodes.
     pub across_nodes: Option<&'static PlainCheck>,
-}
-
-/// How much of a history of registers a check needs at once to prove a violation. To find none in a part says nothing of the whole.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Scope {
-    /// All operations on one key, and all events of the harness.
-    Key,
-    /// The events of the harness, each by itself.
-    Stream,
-    /// It compares keys, or concludes from all of them what nodes and their versions are like.
-    Whole,
 }
 
 /// What clients may do to registers for a check to judge them.
@@ -166,7 +154,6 @@ impl Check {
         needs: &[],
         must_see: Sight::ALL,
         timeless: false,
-        scope: Scope::Whole,
         loads: &[&loads::REGISTER],
         understands: Understands::UniqueWrites,
         requires: &[],
@@ -224,7 +211,6 @@ impl Check {
             default_mode: |_| None,
             needs,
             timeless: plain.timeless,
-            scope: if plain.check.name == "linearizability" { Scope::Key } else { Scope::Whole },
             counted: plain.counted,
             notices,
             plain: Some(plain),

@@ -46,7 +46,7 @@ fn seconds(ns: u64) -> String {
 
 /// When the client stopped waiting for `op`, as far as that was recorded.
 fn until_ns(op: &Op) -> u64 {
-    op.returned_ns.unwrap_or(op.invoked_ns)
+    op.returned_ns().unwrap_or(op.invoked_ns)
 }
 
 /// An outage lasts from the first request after an acknowledgement to the next acknowledgement, or to the end of the last

@@ -1,14 +1,13 @@
 //! Judges a run that is still going on, by the same checks as in its end. Operations that are open count as unknown.
 
 use crate::judge::find_violations;
-use crate::{CheckMode, Run, Scope, Verdict, Violation, assertions, kinds};
+use crate::{CheckMode, Run, Verdict, Violation, assertions, kinds};
 use histories::history::History;
 
 /// A violation that the whole history will have too.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Proved {
     pub check: String,
-    pub scope: Scope,
     pub kind: &'static str,
     pub key: Option<String>,
     /// What went wrong, as the headline of a report says it.
@@ -58,9 +57,9 @@ pub fn proved<'a>(
     let invalid = checked.iter().filter(|(.., result)| result.verdict == Verdict::Invalid);
     let found = invalid.flat_map(|(check, _, result)| result.violations.iter().map(move |it| (check, it)));
     let ranked = |(check, violation): (&String, &Violation)| {
-        let (kind, scope) = (kinds::of(violation.kind)?, crate::find(check)?.scope);
+        let kind = kinds::of(violation.kind)?;
         let (key, headline) = (violation.key.clone(), kind.headline(&[check], None));
-        Some((kind.rank, Proved { check: check.clone(), scope, kind: kind.name, key, headline }))
+        Some((kind.rank, Proved { check: check.clone(), kind: kind.name, key, headline }))
     };
     let mut found = Vec::from_iter(found.filter(|(_, it)| awaited.has(it)).filter_map(ranked));
     found.sort_by_key(|(rank, _)| *rank);

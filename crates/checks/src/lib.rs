@@ -40,7 +40,7 @@ use histories::history::Op;
 use serde_json::{Map, Value as Json};
 
 pub use causes::{Cause, Mistake, logged};
-pub use check::{Check, DetectedMistake, Measures, Need, Scope, Sight, Understands};
+pub use check::{Check, DetectedMistake, Measures, Need, Sight, Understands};
 pub use checks::assertions::{self, ASSERTIONS};
 pub use checks::{
     CHECKS, FORBIDDEN_LINES, OF_OPERATIONS, RECOVERY, SERVED, SERVICE, find, find_beside, find_of_operations,

@@ -71,14 +71,14 @@ fn judge(
 fn as_recorded(history: &History) -> Option<Calls> {
     let position = |index: u64| u32::try_from(index).ok().filter(|position| *position < OPEN);
     let mut calls = Calls::new();
-    for op in history.ops.iter().filter(|op| op.is_load() && op.snapshot.is_none()) {
+    for op in history.ops.iter().filter(|op| op.is_load() && op.snapshot().is_none()) {
         let call = Call {
             process: u32::try_from(op.process).ok()?,
             key: op.key.as_ref().map_or(0, |key| calls.text_key(key)),
             input: calls.values.intern(op.input().clone()),
             output: calls.values.intern(op.output().clone()),
             invoke: position(op.index)?,
-            ret: op.end_index.filter(|_| op.outcome != Outcome::Info).map_or(Some(OPEN), position)?,
+            ret: op.end_index().filter(|_| op.outcome != Outcome::Info).map_or(Some(OPEN), position)?,
             f: calls.function(&op.f),
             outcome: op.outcome,
         };

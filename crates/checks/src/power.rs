@@ -92,7 +92,7 @@ fn messages(history: &History) -> u64 {
     let settle_ns = history.phase_began_ns(Phase::Settle).unwrap_or(u64::MAX);
     // The last log that each node showed of each topic.
     let mut logs: FastMap<(&str, &str), &Op> = FastMap::default();
-    for op in history.ops.iter().filter(|op| op.entries.is_some() && op.invoked_ns >= settle_ns) {
+    for op in history.ops.iter().filter(|op| op.entries().is_some() && op.invoked_ns >= settle_ns) {
         if let (Some(node), Some(key)) = (&op.node, &op.key) {
             logs.insert((node, key), op);
         }

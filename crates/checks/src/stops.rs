@@ -73,7 +73,7 @@ impl<'h> Node<'_, 'h> {
         let ended_ns = life.ended_ns.filter(|ns| fault.overlaps(life.started_ns, *ns))?;
         self.asked(ended_ns, u64::MAX).find(|op| op.is_ok())?;
         let writes = || self.asked(lifted_ns, ended_ns).filter(|op| self.is_write(op));
-        let refused = writes().filter(|op| op.returned_ns.is_some_and(|ns| ns < ended_ns)).count();
+        let refused = writes().filter(|op| op.returned_ns().is_some_and(|ns| ns < ended_ns)).count();
         let after = format!("after \"{}\" at {}, {node}", fault.label, at(fault.began_ns));
         let is_in_heal = |ns| history.phase_began_ns(Phase::Heal).is_some_and(|heal_ns| heal_ns <= ns);
         let sentence = if writes().any(Op::is_ok) {

@@ -14,7 +14,6 @@ use reports::results::{Results, Versions};
 use run::finish::checkers::{self, Programs};
 use run::finish::memory;
 use run::observe::live;
-use run::observe::so_far::read_so_far;
 
 /// The most violations in a summary. The report has more.
 const SHOWN: usize = 10;
@@ -28,25 +27,23 @@ pub(super) async fn now(lab: &Arc<Lab>, settle: bool) -> Result<Json, Refusal> {
         return Err(Refusal::conflict("another check is in progress"));
     };
     let session = lab.session()?;
-    let length = match settle {
+    let settled = match settle {
         true => {
             let (done, settled) = oneshot::channel();
             lab.give(RunCommand::Settle(done));
-            let length = settled.await.map_err(|_| Refusal::conflict("the run has ended"))?;
-            length.map_err(Refusal::conflict)?
+            let history = settled.await.map_err(|_| Refusal::conflict("the run has ended"))?;
+            Some(history.map_err(Refusal::conflict)?)
         }
-        false => {
-            let shared = session.shared()?;
-            shared.recorder.flush();
-            shared.recorder.written().bytes
-        }
+        false => None,
     };
+    let recorder = Arc::clone(&session.shared()?.recorder);
     let (done, judged) = oneshot::channel();
     let judging = Arc::clone(lab);
     let work = move || {
         live::yield_to_nodes();
+        let history = settled.map_or_else(|| recorder.history_from(0).map_err(|error| error.to_string()), Ok);
         // Fails if the request was dropped.
-        let _ = done.send(judge(&judging, &session, length));
+        let _ = done.send(history.and_then(|history| judge(&judging, &session, history)));
         memory::release();
     };
     let failed = |why: String| Refusal { status: 500, detail: why };
@@ -62,10 +59,9 @@ pub(super) async fn now(lab: &Arc<Lab>, settle: bool) -> Result<Json, Refusal> {
     Ok(summary)
 }
 
-/// Checks the first `length` bytes of the history.
-fn judge(lab: &Lab, session: &Session, length: u64) -> Result<(Results, String), String> {
+fn judge(lab: &Lab, session: &Session, history: History) -> Result<(Results, String), String> {
     let sent = session.shared().ok().and_then(|shared| shared.sent_so_far());
-    let mut record = History { sent, ..read_so_far(&session.folder.join("history.jsonl"), length)? };
+    let mut record = history.with_sent(sent);
     checks::early::trust_open_faults(&mut record);
     // A session may have a power loss, but need not.
     let applies =
@@ -81,7 +77,7 @@ fn judge(lab: &Lab, session: &Session, length: u64) -> Result<(Results, String),
 
 fn facts(lab: &Lab, session: &Session, history: &History) -> RunFacts {
     let workload = lab.workload();
-    let last_ns = history.ops.iter().map(|op| op.returned_ns.unwrap_or(op.invoked_ns)).max().unwrap_or(0);
+    let last_ns = history.ops.iter().map(|op| op.returned_ns().unwrap_or(op.invoked_ns)).max().unwrap_or(0);
     RunFacts {
         workload: workload.name.clone(),
         file: workload.file.display().to_string(),

@@ -81,7 +81,7 @@ impl ReplicaReader {
         let held = join_all(looks).await;
         let names: BTreeSet<&Arc<str>> = held.iter().flatten().flat_map(|held| held.keys()).collect();
         let cell = |held: &Option<Arc<BTreeMap<Arc<str>, _>>>, name: &Arc<str>| {
-            let held: &histories::history::model::Held = held.as_ref()?.get(name)?;
+            let held: &histories::history::Held = held.as_ref()?.get(name)?;
             let version = held.version.as_ref().map(|version| format!("  {version}")).unwrap_or_default();
             (!held.value.is_nil()).then(|| held.value.plain() + &version)
         };

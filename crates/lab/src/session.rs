@@ -14,8 +14,8 @@ use super::Refusal;
 use super::fault::{self, ManualFault};
 use clients::load::SingleRequest;
 use clients::load::{LoadSpeed, ManualClient, Plan};
-use histories::history::Impact;
 use histories::history::machine::Harm;
+use histories::history::{Impact, Name};
 use network::LinkPolicy;
 use reports::progress::RunEvent;
 use run::context::RunContext;
@@ -366,7 +366,7 @@ impl Session {
         let claims = leaders.claims();
         let mut clocks = self.in_force();
         clocks.retain(|fault| Harm::of(fault.f) == Some(Harm::MovesClock));
-        let describe = |(place, (role, term)): (usize, (Option<Arc<str>>, Option<u64>))| {
+        let describe = |(place, (role, term)): (usize, (Option<Name>, Option<u64>))| {
             let node = &self.nodes[place];
             let host = shared.network.machine(node).map_or(Ipv4Addr::LOCALHOST, |machine| machine.address);
             json!({

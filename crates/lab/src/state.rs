@@ -12,6 +12,7 @@ use tokio::sync::oneshot;
 use super::refusal::Refusal;
 use super::session::Session;
 use super::view::View;
+use histories::history::History;
 use run::options::Options;
 use workload::Workload;
 
@@ -45,7 +46,7 @@ pub(crate) struct Lab {
 /// A command for the run's thread.
 pub(super) enum RunCommand {
     /// Lift all faults, wait until the replicas agree, and go on.
-    Settle(oneshot::Sender<Result<u64, String>>),
+    Settle(oneshot::Sender<Result<History, String>>),
     /// End the run.
     End,
     /// Start another run.

@@ -202,7 +202,7 @@ impl Load {
     }
 
     fn may_show_change(&self, op: &Op) -> bool {
-        match &op.snapshot {
+        match op.snapshot() {
             _ if !op.is_ok() => false,
             Some(held) => held.values().any(|held| !held.value.is_nil()),
             None => op.is_load() && (self.shows_change)(op),

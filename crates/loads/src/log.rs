@@ -85,7 +85,7 @@ impl Generator for Publisher {
 fn describe(op: &Op, beside: &[&Op]) -> Value {
     const ENTRIES: Listing = Listing { empty: "an empty log", one: "entry", several: "entries" };
     let messages = |op: &Op| op.shown_entries().iter().map(|entry| entry.value.clone()).collect::<Vec<_>>();
-    match &op.entries {
+    match op.entries() {
         Some(_) => ENTRIES.show(&messages(op), &beside.iter().map(|op| messages(op)).collect::<Vec<_>>()),
         None => op.value.clone(),
     }

@@ -216,7 +216,7 @@ fn check_row(run: &Run, (name, mode, result): Checked) -> CheckRow {
 }
 
 fn fault_row(run: &Run, client_ops: &[&Op], fault: &Fault) -> FaultRow {
-    let overlapping = |op: &&&Op| fault.overlaps(op.invoked_ns, op.returned_ns.unwrap_or(u64::MAX));
+    let overlapping = |op: &&&Op| fault.overlaps(op.invoked_ns, op.returned_ns().unwrap_or(u64::MAX));
     let target: Vec<&str> = fault.target.iter().map(|node| &**node).collect();
     // A harness that was killed could not record the evidence of faults in force.
     let unwitnessed = run.history.torn && fault.ended_ns.is_none();

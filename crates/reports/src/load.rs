@@ -34,7 +34,7 @@ pub(super) fn row(history: &History, client_ops: &[&Op], facts: &RunFacts) -> Lo
 /// at least three times as long under it as others did.
 fn held_up_by(history: &History, client_ops: &[&Op]) -> Option<String> {
     // An operation that never returned, because the harness was killed, has no duration.
-    let until_ns = |op: &Op| op.returned_ns.unwrap_or(op.invoked_ns);
+    let until_ns = |op: &Op| op.returned_ns().unwrap_or(op.invoked_ns);
     let waited_ns = |op: &Op| until_ns(op).saturating_sub(op.invoked_ns);
     let total_ns: u64 = client_ops.iter().map(|op| waited_ns(op)).sum();
     let under = |fault: &&Fault| {
@@ -68,7 +68,7 @@ fn not_ok(client_ops: &[&Op]) -> Vec<FailureReason> {
     let mut reasons: BTreeMap<(Outcome, &str, &str), u64> = BTreeMap::new();
     for op in client_ops.iter().filter(|op| op.outcome != Outcome::Ok) {
         let node = op.node.as_deref().unwrap_or_default();
-        let why = op.error.as_deref().unwrap_or("no answer was recorded");
+        let why = op.error().unwrap_or("no answer was recorded");
         *reasons.entry((op.outcome, node, why)).or_default() += 1;
     }
     let mut rows: Vec<FailureReason> = reasons

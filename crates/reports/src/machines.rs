@@ -1,12 +1,10 @@
 //! What reports say of power losses, disks, damaged files and clocks, and of an operator's work.
 
-use std::sync::Arc;
-
 use super::results::FaultRow;
 use super::style::{clean, one_line};
 use checks::{Run, counted, counted_as, list};
 use histories::history::machine::{LostBytes, MachineEvidence, Seen};
-use histories::history::{Durability, Fault, Harm, History, Impact, Life};
+use histories::history::{Durability, Fault, Harm, History, Impact, Life, Name};
 
 /// The most characters of a command's last line that are shown.
 const OUTPUT_WIDTH: usize = 120;
@@ -147,7 +145,7 @@ pub fn versions(run: &Run) -> Option<String> {
         _ => None,
     });
     let switches: Vec<(&str, &str, u64)> = switches.collect();
-    let told = |(node, lives): (&Arc<str>, &Vec<Life>)| {
+    let told = |(node, lives): (&Name, &Vec<Life>)| {
         // A version runs from the next start of its node on.
         let mut ran: Vec<(&str, u64)> = Vec::new();
         for started_ms in lives.iter().map(|life| life.started_ns / 1_000_000) {

@@ -11,11 +11,11 @@ use loads::{Effect, Load, OpSpec, Shape};
 
 /// An operation of a violation of `key`.
 pub fn proof_row(load: &Load, op: &Op, key: Option<&str>) -> ProofRow {
-    let held = key.and_then(|key| op.snapshot.as_ref()?.get(key));
-    let (value, version) = match (&op.snapshot, held) {
-        (Some(_), Some(held)) => (held.value.to_json(), held.version.as_ref()),
+    let held = key.and_then(|key| op.snapshot()?.get(key));
+    let (value, version) = match (op.snapshot(), held) {
+        (Some(_), Some(held)) => (held.value.to_json(), held.version),
         (Some(_), None) => (Json::Null, None),
-        (None, _) => (answered(load, op, &[]), op.version.as_ref()),
+        (None, _) => (answered(load, op, &[]), op.version()),
     };
     let outcome = op.outcome.name();
     ProofRow {
@@ -23,15 +23,15 @@ pub fn proof_row(load: &Load, op: &Op, key: Option<&str>) -> ProofRow {
         process: Some(op.process),
         node: op.node.as_deref().map(str::to_owned),
         f: op.f.to_string(),
-        key: op.key.as_deref().or(key.filter(|_| op.snapshot.is_some())).map(str::to_owned),
+        key: op.key.as_deref().or(key.filter(|_| op.snapshot().is_some())).map(str::to_owned),
         sent_as: None,
         custom: load.custom.is_some() && op.is_load(),
         value: shorten::value(value),
         version: version.map(histories::history::Version::to_json),
         outcome: outcome.to_owned(),
         invoked_ms: milliseconds(op.invoked_ns),
-        returned_ms: op.returned_ns.map(milliseconds),
-        error: op.error.as_deref().map(str::to_owned),
+        returned_ms: op.returned_ns().map(milliseconds),
+        error: op.error().map(str::to_owned),
     }
 }
 
@@ -58,7 +58,7 @@ impl ProofRow {
 
 /// The value written or returned by an operation, as its load describes it `beside` others.
 fn answered(load: &Load, op: &Op, beside: &[&Op]) -> Json {
-    match &op.claim {
+    match op.claim() {
         Some(claim) if &*op.f == "status" => said(claim),
         _ => (load.describe)(op, beside).to_json(),
     }
@@ -118,13 +118,13 @@ pub(crate) fn held_now(run: &checks::Run, key: &str) -> Vec<HeldRow> {
     }
     let all: Vec<&Op> = reads.values().copied().collect();
     let held = |node: &String| {
-        let by_snapshot = snapshots.get(node.as_str()).and_then(|op| op.snapshot.as_ref());
+        let by_snapshot = snapshots.get(node.as_str()).and_then(|op| op.snapshot());
         let (answered, value, version) = match (by_snapshot, reads.get(node.as_str())) {
             (Some(snapshot), _) => match snapshot.get(key) {
-                Some(held) => (true, held.value.to_json(), held.version.as_ref()),
+                Some(held) => (true, held.value.to_json(), held.version),
                 None => (true, Json::Null, None),
             },
-            (None, Some(read)) => (true, answered(load, read, &all), read.version.as_ref()),
+            (None, Some(read)) => (true, answered(load, read, &all), read.version()),
             (None, None) => (false, Json::Null, None),
         };
         let version = version.map(histories::history::Version::to_json);

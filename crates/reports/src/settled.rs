@@ -16,7 +16,7 @@ pub(super) fn were_compared(run: &Run, checks: &[CheckRow]) -> bool {
     let history = run.history;
     let settle_ns = history.phase_began_ns(Phase::Settle).unwrap_or(u64::MAX);
     let answered = history.ops.iter().filter(|op| op.invoked_ns >= settle_ns && op.is_ok());
-    let shown = answered.filter(|op| op.is_load() || op.snapshot.is_some());
+    let shown = answered.filter(|op| op.is_load() || op.snapshot().is_some());
     let are_several = histories::sorted(shown.filter_map(|op| op.node.as_ref())).len() > 1;
     match run.load.replica {
         Replica::Answers | Replica::Values | Replica::Logs => are_several,

@@ -39,7 +39,9 @@ pub fn render(history: &History, wanted: &str, style: &Style) -> Result<String, 
         return of_transactions(history, load, wanted, &is_it, style);
     }
     if let Some((write, value)) = history.ops.iter().find_map(|op| Some((op, written(op).filter(is_it)?))) {
-        return Ok(of_value(history, &Op { value, ..write.clone() }, style));
+        let mut write = write.clone();
+        write.value = value;
+        return Ok(of_value(history, &write, style));
     }
     let writes: Vec<&Op> =
         history.ops.iter().filter(|op| spec(&op.f).mutates() && op.key.as_deref() == Some(wanted)).collect();
@@ -123,7 +125,7 @@ fn of_key(history: &History, load: &Load, key: &str, writes: &[&Op], style: &Sty
         sent(history, &op.value).for_each(|sent| *all_lost.entry(&sent.to).or_insert(true) &= sent.lost);
         let to = all_lost.iter().map(|(to, lost)| format!("{to}{}", if *lost { " (lost)" } else { "" }));
         let to = to.collect::<Vec<_>>().join(", ");
-        let version = op.version.as_ref().map(|version| version.to_string()).unwrap_or_default();
+        let version = op.version().map(|version| version.to_string()).unwrap_or_default();
         vec![
             at(op.invoked_ns),
             op.node.as_deref().unwrap_or_default().to_owned(),
@@ -151,10 +153,9 @@ fn of_value(history: &History, write: &Op, style: &Style) -> String {
         who: format!("{client} → {node}"),
         what: format!("{} {named}", write.f),
     }];
-    if let Some(at_ns) = write.returned_ns {
-        let version =
-            write.version.as_ref().map(|version| format!(", version {version}")).unwrap_or_default();
-        let error = write.error.as_deref().map(|error| format!(": {error}")).unwrap_or_default();
+    if let Some(at_ns) = write.returned_ns() {
+        let version = write.version().map(|version| format!(", version {version}")).unwrap_or_default();
+        let error = write.error().map(|error| format!(": {error}")).unwrap_or_default();
         let what = format!("{}{version}{error}", outcome(write));
         steps.push(TraceEvent { at_ns, who: format!("{node} → {client}"), what });
     }
@@ -264,7 +265,7 @@ fn summary(history: &History, write: &Op, messages: usize) -> Vec<String> {
     }
     if let Some(key) = write.key.as_deref().filter(|_| spec(&write.f).effect == Effect::Replaces) {
         for (node, op) in history.final_snapshots() {
-            let held = op.snapshot.as_ref().and_then(|snapshot| snapshot.get(key));
+            let held = op.snapshot().and_then(|snapshot| snapshot.get(key));
             let version = held.and_then(|held| held.version.as_ref()).map(|version| format!(" ({version})"));
             lines.push(match held {
                 Some(held) => {
@@ -282,7 +283,7 @@ fn holders<'h>(history: &'h History, load: &Load, key: &str) -> FastMap<Value, B
     let settle_ns = history.phase_began_ns(Phase::Settle).unwrap_or(u64::MAX);
     let mut holders: FastMap<Value, BTreeSet<&str>> = FastMap::default();
     for op in history.final_snapshots().into_values() {
-        let held = op.snapshot.as_ref().and_then(|snapshot| snapshot.get(key));
+        let held = op.snapshot().and_then(|snapshot| snapshot.get(key));
         if let Some((held, node)) = held.zip(op.node.as_deref()) {
             holders.entry(held.value.clone()).or_default().insert(node);
         }

@@ -56,6 +56,11 @@ pub(crate) fn perform(
 ) -> io::Result<Outcome> {
     let mut outcome = Outcome { notes: workload.assumed.clone(), ..Outcome::default() };
     if let Some(system) = set_up(run, control.is_some(), &mut outcome)? {
+        // In a simulation it would be part of the schedule.
+        if options.simulation.is_none() {
+            system.shared.recorder.keep_table_filled();
+            outcome.recorder = Some(Arc::clone(&system.shared.recorder));
+        }
         let mut running = Running::begin(run, system, control.is_some(), &mut outcome)?;
         running.main(control, &mut outcome);
         let ending = running.heal_and_settle(&mut outcome);
@@ -241,7 +246,7 @@ impl<'a> Running<'a> {
             runtime,
         );
         let fails_fast = stage.options.ends_at.is_some();
-        // Nobody would hear of it otherwise.
+        // Live checking is skipped unless something reports its result.
         let is_told = fails_fast || control.is_some() || stage.options.progress != ProgressMode::Quiet;
         // In a simulation it would be part of the schedule.
         let mut judge = if is_told && stage.options.simulation.is_none() {

@@ -35,7 +35,7 @@ pub(super) fn on_history(
     let content = BufReader::with_capacity(1 << 18, file.read()?);
     let sent = SentWrites::beside(&file.recorded_as());
     let mut history =
-        History { sent, ..reader::read_from(content, file.name()).map_err(|error| error.to_string())? };
+        reader::read_from(content, file.name()).map_err(|error| error.to_string())?.with_sent(sent);
     if let Some(durability) = args.durability.as_deref().and_then(Durability::from_name) {
         history.contract.durability = durability;
     }

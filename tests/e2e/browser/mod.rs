@@ -11,13 +11,12 @@ mod serve;
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;
-use std::sync::Arc;
 
 use checks::generate::{GeneratorConfig, generate};
 use checks::{Cause, CheckMode, CheckResult, Run, Verdict, Violation, find};
 use histories::history::calls::OPEN;
 use histories::history::{
-    Contract, Delivery, Entry, Fault, History, Number, Op, Outcome, Phase, Value, Version,
+    Contract, Delivery, Entry, Fault, History, Name, Number, Op, Outcome, Phase, Value, Version,
 };
 use histories::seed::Rng;
 use reports::page::{self, Messages, NodeLog, RunFiles};
@@ -34,17 +33,15 @@ fn history(count: usize, seconds: u64, keys: u32) -> History {
         generate(&GeneratorConfig { keys, unknown_percent: 2, ..GeneratorConfig::register(count, 24, 7) });
     let last = calls.calls.iter().map(|call| u64::from(call.invoke)).max().unwrap_or(1);
     let ns = |position: u32| u64::from(position) * seconds * 1_000_000_000 / (last + 1);
-    let names: Vec<Arc<str>> = NODES.map(Arc::from).to_vec();
-    let functions: Vec<Arc<str>> = calls.functions.iter().map(|name| Arc::from(&**name)).collect();
-    let keys: Vec<Option<Arc<str>>> = calls
+    let names: Vec<Name> = NODES.map(Name::new).to_vec();
+    let keys: Vec<Option<Name>> = calls
         .keys
         .iter()
         .map(|key| match key {
-            Value::Text(text) => Some(text.clone()),
+            Value::Text(text) => Some(Name::new(text)),
             _ => None,
         })
         .collect();
-    let error: Arc<str> = "timeout after 1s".into();
     let ops = calls.calls.iter().map(|call| {
         let node = call.process as usize % 3;
         let invoked_ns = ns(call.invoke);
@@ -56,33 +53,26 @@ fn history(count: usize, seconds: u64, keys: u32) -> History {
             ret => (Outcome::Ok, Some(ns(ret) + u64::from(call.invoke % 13).pow(3) * 10_000)),
         };
         let version = Version { ts: Number::Int(i64::from(call.invoke) / 2), origin: names[node].clone() };
-        Op {
-            index: u64::from(call.invoke),
-            end_index: (call.ret != OPEN).then_some(u64::from(call.ret)),
-            process: u64::from(call.process),
-            f: functions[usize::from(call.f)].clone(),
-            key: keys[call.key as usize].clone(),
-            value: calls.values.get(if call.input == histories::history::calls::ValueId::NIL {
-                call.output
-            } else {
-                call.input
-            }),
-            node: Some(names[node].clone()),
-            version: (outcome == Outcome::Ok).then_some(version),
-            invoked_ns,
-            returned_ns,
-            outcome,
-            error: (outcome == Outcome::Info).then(|| error.clone()),
-            snapshot: None,
-            claim: None,
-            entries: None,
+        let mut op =
+            Op::invoked(call.invoke.into(), invoked_ns, call.process.into(), calls.name(call).into());
+        (op.key, op.node) = (keys[call.key as usize], Some(names[node]));
+        op.value = calls.values.get(if call.input == histories::history::calls::ValueId::NIL {
+            call.output
+        } else {
+            call.input
+        });
+        if let Some(returned_ns) = returned_ns {
+            op.complete(call.ret.into(), returned_ns, outcome);
         }
+        op.set_version((outcome == Outcome::Ok).then_some(version));
+        op.details_mut().error = (outcome == Outcome::Info).then(|| "timeout after 1s".into());
+        op
     });
     let second = seconds * 1_000_000_000 / 12;
     let fault = |id, label: &str, target: &[&str], from, to| Fault {
         id,
         f: "kill".into(),
-        target: target.iter().map(|node| Arc::from(*node)).collect(),
+        target: target.iter().map(|node| Name::new(node)).collect(),
         label: label.into(),
         began_ns: from * second,
         ended_ns: Some(to * second),
@@ -279,7 +269,7 @@ fn the_page_shows_what_the_history_has() {
         words["process"].starts_with(&format!("p{} at {}", op.process, op.node.as_deref().unwrap())),
         "{words:?}"
     );
-    let version = op.version.as_ref().unwrap();
+    let version = op.version().unwrap();
     assert_eq!(words["version"], format!("ts {} of {}", version.ts, version.origin));
     browser.press("p");
     assert_eq!(told(&mut browser)["operation"], said(&history.ops[1]));
@@ -449,7 +439,7 @@ fn every_operation_survives_the_way_into_the_page() {
     let mut browser = Browser::start();
     let mut rng = Rng::new(11, "page");
     let mut history = history(2_000, 12, 20);
-    let origin = |rng: &mut Rng| -> Arc<str> { ["A", "B", "other", ""][rng.below(4) as usize].into() };
+    let origin = |rng: &mut Rng| -> Name { ["A", "B", "other", ""][rng.below(4) as usize].into() };
     for op in &mut history.ops {
         op.value = match rng.below(8) {
             0 => Value::Nil,
@@ -466,12 +456,14 @@ fn every_operation_survives_the_way_into_the_page() {
             2 => Some(Number::Int([i64::MIN, i64::MAX][rng.below(2) as usize])),
             _ => Some(Number::Int(rng.below(1 << 34) as i64 - (1 << 33))),
         };
-        op.version = ts.map(|ts| Version { ts, origin: origin(&mut rng) });
-        op.node = [None, Some("A"), Some("C"), Some("not declared")][rng.below(4) as usize].map(Arc::from);
+        op.set_version(ts.map(|ts| Version { ts, origin: origin(&mut rng) }));
+        op.node = [None, Some("A"), Some("C"), Some("not declared")][rng.below(4) as usize].map(Name::new);
         op.process = if rng.below(9) == 0 { 1 << 40 } else { op.process };
-        op.error = (rng.below(5) == 0).then(|| format!("error {}", rng.below(20)).into());
+        op.details_mut().error = (rng.below(5) == 0).then(|| format!("error {}", rng.below(20)).into());
         op.key = op.key.clone().filter(|_| rng.below(6) > 0);
-        op.returned_ns = op.returned_ns.filter(|_| rng.below(6) > 0);
+        if rng.below(6) == 0 {
+            op.complete(op.index, u64::MAX, op.outcome);
+        }
     }
     let delivery = |at: u64| Delivery {
         index: 1_000_000 + at,
@@ -498,9 +490,9 @@ fn every_operation_survives_the_way_into_the_page() {
     };
     let of_op = |op: &Op| {
         let outcome = ["ok", "fail", "info"][op.outcome as usize];
-        let version = op.version.as_ref().map(|version| json!([version.ts.to_string(), &*version.origin]));
-        let returned_us = op.returned_ns.map(|ns| ns / 1000);
-        let (node, key, error) = (op.node.as_deref(), op.key.as_deref(), op.error.as_deref());
+        let version = op.version().map(|version| json!([version.ts.to_string(), &*version.origin]));
+        let returned_us = op.returned_ns().map(|ns| ns / 1000);
+        let (node, key, error) = (op.node.as_deref(), op.key.as_deref(), op.error());
         let (value, f) = (shown(&op.value), &*op.f);
         json!([
             op.index,
@@ -566,14 +558,14 @@ fn nothing_that_nodes_say_runs() {
     let mut browser = Browser::start();
     const NASTY: &str = "</script><script>window.broken = 1</script><!--<script><img src=x onerror='window.broken = 2'>\u{2028}'\"`${1}&lt;";
     let mut history = history(300, 12, 3);
-    let nasty: Arc<str> = NASTY.into();
+    let nasty: Name = NASTY.into();
     for op in &mut history.ops {
         op.key = Some(nasty.clone());
-        op.value = Value::Text(nasty.clone());
+        op.value = Value::Text(NASTY.into());
         op.node = Some(nasty.clone());
-        op.error = Some(nasty.clone());
+        op.details_mut().error = Some(NASTY.into());
         op.f = nasty.clone();
-        op.version = Some(Version { ts: Number::Float(0.5), origin: nasty.clone() });
+        op.set_version(Some(Version { ts: Number::Float(0.5), origin: nasty }));
     }
     history.contract.nodes = vec![NASTY.into()];
     history.faults[0].label = NASTY.into();

@@ -38,7 +38,7 @@ pub fn lacked_others(facts: &Facts, write: &Write) -> Cause {
     /// Each takes linear time.
     const MAX_TRIED: usize = 20;
     let (history, name) = (facts.history, facts.node_name(write.node));
-    let Some(held) = history.final_snapshots().get(name).and_then(|op| op.snapshot.as_deref()) else {
+    let Some(held) = history.final_snapshots().get(name).and_then(|op| op.snapshot()) else {
         return Cause::none();
     };
     let is_lacking = |other: &&Write| {

@@ -357,13 +357,13 @@ fn no_reads(facts: &Facts, observation: &Observation) -> Cause {
         facts
             .observations
             .iter()
-            .filter(|other| other.node == observation.node && other.op.snapshot.is_none())
+            .filter(|other| other.node == observation.node && other.op.snapshot().is_none())
     };
     let own = || facts.writes.iter().filter(|write| write.node == observation.node && write.acked());
     let is_late = |read: &&Observation| {
         own().any(|write| write.key == read.key && write.acked_ns() + SENT_ON_NS < read.asked_ns())
     };
-    let none = observation.op.snapshot.is_none()
+    let none = observation.op.snapshot().is_none()
         && own().count() >= MIN_WRITES
         && reads().all(Observation::is_nil)
         && reads().any(|read| is_late(&read));
@@ -420,7 +420,7 @@ fn replicates_deletes(facts: &Facts, from: NodeId) -> bool {
     let finals = facts.history.final_snapshots();
     let gone_at_last = |node: NodeId, key: KeyId| {
         let last = finals.get(facts.node_name(node))?;
-        let held = last.snapshot.as_ref()?.get(facts.key_name(key));
+        let held = last.snapshot()?.get(facts.key_name(key));
         held.is_none_or(|held| held.value.is_nil()).then_some(last.invoked_ns)
     };
     let went = |observation: &Observation, asked_ns: u64| {
@@ -449,7 +449,7 @@ fn replicates_deletes(facts: &Facts, from: NodeId) -> bool {
 /// If `node` in the end still holds keys that were last deleted at `from`.
 fn keeps_deleted(facts: &Facts, from: NodeId, node: NodeId) -> Cause {
     let finals = facts.history.final_snapshots();
-    let Some(held) = finals.get(facts.node_name(node)).and_then(|op| op.snapshot.as_deref()) else {
+    let Some(held) = finals.get(facts.node_name(node)).and_then(|op| op.snapshot()) else {
         return Cause::none();
     };
     let done = facts.writes.iter().filter(|write| write.op.outcome != Outcome::Fail);

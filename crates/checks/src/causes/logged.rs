@@ -46,7 +46,7 @@ fn before_silence<'h>(history: &'h History, violation: &Violation) -> Option<&'h
     let node =
         violation.nodes.first().filter(|_| matches!(violation.kind, "never-served" | "stopped-serving"))?;
     let served = history.ops.iter().rfind(|op| op.is_ok() && op.node.as_deref() == Some(node));
-    let until_ns = history.op(*violation.ops.first()?)?.returned_ns?;
+    let until_ns = history.op(*violation.ops.first()?)?.returned_ns()?;
     first(history, |name| name == node, served.map_or(0, |op| op.invoked_ns), until_ns)
 }
 
@@ -65,7 +65,7 @@ fn is_unrelated(history: &History, violation: &Violation, error: &Logged) -> boo
         history.ops.iter().filter(is_here).filter(|op| op.outcome == Outcome::Fail).collect();
     let is_refusal = |other: &&Logged| {
         let before = refused.partition_point(|op| op.invoked_ns <= other.at_ns + ROUNDED_NS);
-        refused[..before].last().is_some_and(|op| other.at_ns <= op.returned_ns.unwrap_or(0) + READ_NS)
+        refused[..before].last().is_some_and(|op| other.at_ns <= op.returned_ns().unwrap_or(0) + READ_NS)
     };
     let times = |node: &str| same_errors(history, error, node).count();
     let took = |node: &str| writes().any(|op| op.node.as_deref() == Some(node));
@@ -119,7 +119,7 @@ fn missing_message<'h>(history: &'h History, violation: &Violation) -> Option<&'
 /// Whether the node still sent others the message after it had logged the error.
 fn has_sent_since(history: &History, op: &Op, error: &Logged) -> bool {
     let since_ns = error.at_ns + ROUNDED_NS;
-    let is_later = |sent: &SentWrite| sent.from == error.node && sent.time > since_ns;
+    let is_later = |sent: &SentWrite| *sent.from == *error.node && sent.time > since_ns;
     history.sent.as_ref().is_some_and(|all| all.of(&op.value).iter().any(is_later))
 }
 
@@ -240,7 +240,7 @@ pub fn refusal_error(history: &History, refused: &[&Op]) -> Option<String> {
 
 /// The latest time of an error related to `op`.
 fn until_ns(op: &Op) -> u64 {
-    op.returned_ns.unwrap_or(op.invoked_ns).saturating_add(AFTER_NS)
+    op.returned_ns().unwrap_or(op.invoked_ns).saturating_add(AFTER_NS)
 }
 
 fn first(history: &History, took_part: impl Fn(&str) -> bool, from_ns: u64, to_ns: u64) -> Option<&Logged> {

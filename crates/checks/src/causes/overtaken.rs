@@ -57,7 +57,7 @@ pub fn answered_older(facts: &Facts, id: WriteId, shown: &Observation) -> Cause 
     let anew = new_version(facts, shown);
     let mistake = if anew.is_some() { Mistake::VersionChanged } else { Mistake::OlderWins };
     Cause::of(late, |late| {
-        let then = match shown.op.snapshot.is_some() {
+        let then = match shown.op.snapshot().is_some() {
             true => format!("{name} holds it in the end"),
             false => format!("{name} answered with it"),
         };

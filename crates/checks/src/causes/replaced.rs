@@ -6,8 +6,8 @@ use crate::causes::{Cause, Mistake};
 use crate::facts::choices::Rule;
 use crate::facts::{Facts, KeyId, NodeId, Observation, Witness, Write, WriteId};
 use crate::findings::text::{at, duration};
+use histories::history::Held;
 use histories::history::hash::FastMap;
-use histories::history::model::Held;
 
 /// Minimum number of keys to infer a pattern: a single loss may have another cause.
 const MIN_KEYS: usize = 2;
@@ -21,7 +21,7 @@ const MIN_LATE: usize = 3;
 pub fn replaces_newer(facts: &Facts, node: NodeId, key: KeyId) -> Cause {
     let name = facts.node_name(node);
     let finals = facts.history.final_snapshots();
-    let Some(held) = finals.get(name).and_then(|op| op.snapshot.as_deref()) else { return Cause::none() };
+    let Some(held) = finals.get(name).and_then(|op| op.snapshot()) else { return Cause::none() };
     let mut newest: FastMap<KeyId, WriteId> = FastMap::default();
     for (id, write) in facts.writes.iter().enumerate() {
         if write.node == node && write.acked() && write.stamp.is_some() {
@@ -154,7 +154,7 @@ pub fn shows_own_late(facts: &Facts, node: NodeId) -> Cause {
 pub fn never_taken(facts: &Facts, id: WriteId, node: NodeId) -> bool {
     let write = facts.write(id);
     let mut reads = facts.observations.iter().filter(|read| {
-        read.node == node && read.key == write.key && read.is_local() && read.op.snapshot.is_none()
+        read.node == node && read.key == write.key && read.is_local() && read.op.snapshot().is_none()
     });
     let next = reads.find(|read| read.asked_ns() > write.acked_ns());
     write.node == node

@@ -26,7 +26,7 @@ pub fn refuses_all(history: &History, node: &str) -> Cause {
         let answers = || history.ops.iter().rev().filter(|op| op.node.as_deref() == Some(node));
         let was_taken = |(write, _): &(&Op, _)| {
             let last =
-                answers().find(|op| op.snapshot.is_some() || op.entries.is_some() && op.key == write.key);
+                answers().find(|op| op.snapshot().is_some() || op.entries().is_some() && op.key == write.key);
             last.is_none_or(|last| shows(last, write.key.as_deref(), &write.value))
         };
         let since =

@@ -24,7 +24,7 @@ pub fn sent_before(history: &History, value: &Value, node: &str, name: &str, unt
 fn way_to(history: &History, value: &Value, node: &str, name: &str, until_ns: u64) -> Option<String> {
     let all = history.sent.as_ref()?;
     // Messages after the final snapshot are irrelevant.
-    let shown = history.ops.iter().rfind(|op| op.snapshot.is_some() && op.node.as_deref() == Some(node));
+    let shown = history.ops.iter().rfind(|op| op.snapshot().is_some() && op.node.as_deref() == Some(node));
     let mut sent = replicated(history, value, node).unwrap_or_else(|| all.brought(value, node));
     sent.retain(|sent| sent.time < shown.map_or(until_ns, |shown| shown.end_ns().min(until_ns)));
     let (Some(first), Some(last)) = (sent.first(), sent.last()) else {
@@ -317,7 +317,7 @@ pub fn returned_answer(history: &History, read: &Op) -> Cause {
 /// The first messages with two writes that one node took, if both name the version under which both were acknowledged. A lower
 /// number that only one of them names could be its true version.
 pub fn sent_alike<'h>(history: &'h History, writes: [&Op; 2]) -> Option<[&'h SentWrite; 2]> {
-    let version = writes[0].version.as_ref()?.ts.to_string();
+    let version = writes[0].version()?.ts.to_string();
     let first = |op: &Op| history.sent.as_ref()?.first_from(&op.value, op.node.as_deref()?);
     let sent = [first(writes[0])?, first(writes[1])?];
     let [one, other] = sent.map(|sent| -> FastSet<&str> {

@@ -23,7 +23,7 @@ pub fn is_older(older: &Write, newer: &Write) -> bool {
 /// The value of a key in the final state of `node`.
 pub fn last_held<'f, 'h>(facts: &'f Facts<'h>, node: NodeId, key: KeyId) -> Option<&'f Observation<'h>> {
     let mut shown = facts.observations.iter().filter(|shown| (shown.node, shown.key) == (node, key));
-    shown.rfind(|shown| shown.op.snapshot.is_some() && shown.asked_ns() <= facts.history.final_ns())
+    shown.rfind(|shown| shown.op.snapshot().is_some() && shown.asked_ns() <= facts.history.final_ns())
 }
 
 /// The write and version that a key held at some point, as far as known.

@@ -10,18 +10,18 @@ use histories::history::{History, Op};
 /// The answers to `status` that name a term, in order of invocation: (answer, node, term).
 pub fn reported(history: &History) -> impl DoubleEndedIterator<Item = (&Op, &str, u64)> {
     let told = history.ops.iter().filter(|op| &*op.f == "status" && op.is_ok());
-    told.filter_map(|op| Some((op, op.node.as_deref()?, op.claim.as_ref()?.term?)))
+    told.filter_map(|op| Some((op, op.node.as_deref()?, op.claim()?.term?)))
 }
 
 /// Whether the node reported being a follower.
 fn follows(op: &Op) -> bool {
-    op.claim.as_ref().is_some_and(|claim| claim.role.as_deref() == Some("follower"))
+    op.claim().is_some_and(|claim| claim.role.as_deref() == Some("follower"))
 }
 
 /// If a node confirmed `write` to the leader that acknowledged it, although it had been in a later term before.
 pub fn confirmed_in_later_term(history: &History, write: &Op) -> Cause {
     let find = || {
-        let (leader, term) = (write.node.as_deref()?, write.claim.as_ref()?.term?);
+        let (leader, term) = (write.node.as_deref()?, write.claim()?.term?);
         let sent = history.sent.as_ref().filter(|_| write.writes())?.of(&write.value).iter();
         let is_counted = |sent: &&SentWrite| sent.confirmed_ns().is_some_and(|ns| ns <= write.end_ns());
         sent.filter(|sent| &*sent.from == leader).filter(is_counted).find_map(|sent| {
@@ -94,7 +94,7 @@ pub fn in_a_later_term(facts: &Facts, write: &Write, node: NodeId) -> Cause {
     let (history, name) = (facts.history, facts.node_name(node));
     let told = || {
         let ops = history.ops.iter().filter(|op| op.is_ok());
-        ops.filter_map(|op| op.claim.as_ref().and_then(|claim| Some((op, claim.leads(), claim.term?))))
+        ops.filter_map(|op| op.claim().and_then(|claim| Some((op, claim.leads(), claim.term?))))
     };
     let Some(led) = told().filter(|(_, leads, _)| *leads).map(|(.., term)| term).max() else {
         return Cause::none();

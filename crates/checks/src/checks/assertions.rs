@@ -6,7 +6,7 @@
 
 use crate::findings::conclusion;
 use crate::findings::text::{at, list};
-use crate::{Check, CheckMode, CheckResult, MAX_VIOLATIONS, Run, Scope, Violation, counts};
+use crate::{Check, CheckMode, CheckResult, MAX_VIOLATIONS, Run, Violation, counts};
 use histories::history::assertion::{Assertions, Gap, Kind, Sighting, Unread};
 use histories::history::hash::{FastMap, FastSet};
 
@@ -15,7 +15,6 @@ pub static ASSERTIONS: Check = Check {
     about: "No assertion of Antithesis's SDKs inside a node fails.",
     default_mode: |_| None,
     timeless: true,
-    scope: Scope::Stream,
     of_whole_run: true,
     keys_are_assertions: true,
     counted: &[

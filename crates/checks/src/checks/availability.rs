@@ -13,7 +13,6 @@
 //! **Complexity.** O(n log n + n × faults).
 
 use std::collections::BTreeMap;
-use std::sync::Arc;
 
 use hdrhistogram::Histogram;
 use serde_json::{Map, Value as Json, json};
@@ -23,7 +22,7 @@ use crate::facts::outages::{Outages, main_phase};
 use crate::findings::conclusion;
 use crate::{Check, CheckMode, CheckResult, Measures, Run, Sight};
 use histories::history::hash::FastMap;
-use histories::history::{Fault, History, Op, Outcome};
+use histories::history::{Fault, History, Name, Op, Outcome};
 
 pub static AVAILABILITY: Check = Check {
     name: "availability",
@@ -49,12 +48,12 @@ pub static AVAILABILITY: Check = Check {
             phases.iter().enumerate().map(|(place, (name, _))| (name.clone(), place)).collect();
         let recovered = phases.len() - 1;
         let last_ns = faults.iter().map(|fault| fault.ended_ns.unwrap_or(u64::MAX)).max();
-        let mut by_f: BTreeMap<Arc<str>, OutcomeCounts> = BTreeMap::new();
+        let mut by_f: BTreeMap<Name, OutcomeCounts> = BTreeMap::new();
         let outages = Outages::of(history);
-        let mut by_out: BTreeMap<(u64, Arc<str>), OutcomeCounts> = BTreeMap::new();
+        let mut by_out: BTreeMap<(u64, Name), OutcomeCounts> = BTreeMap::new();
         for op in &load {
             by_f.entry(op.f.clone()).or_insert_with(OutcomeCounts::new).add(op);
-            let end_ns = op.returned_ns.unwrap_or(op.invoked_ns);
+            let end_ns = op.returned_ns().unwrap_or(op.invoked_ns);
             let out = outages.most_during(op.invoked_ns, end_ns);
             by_out.entry((out, op.f.clone())).or_insert_with(OutcomeCounts::new).add(op);
             let over = faults.iter().filter(|fault| fault.overlaps(op.invoked_ns, end_ns));
@@ -117,7 +116,7 @@ fn recovery(run: &Run, faults: &[&Fault]) -> Vec<Json> {
     let mut rows = Vec::new();
     for fault in faults {
         let Some(ended_ns) = fault.ended_ns else { continue };
-        let all: Vec<Arc<str>> = history.contract.nodes.iter().map(|node| node.as_str().into()).collect();
+        let all: Vec<Name> = history.contract.nodes.iter().map(|node| node.as_str().into()).collect();
         let nodes = if fault.target.is_empty() { &all } else { &fault.target };
         for node in nodes {
             let answers = answers.get(&**node).map_or(&[][..], |answers| answers);
@@ -139,7 +138,7 @@ fn recovery(run: &Run, faults: &[&Fault]) -> Vec<Json> {
 /// time until then is that until its election, not that of its recovery.
 fn served_once_elected(history: &History, node: &str, from_ns: u64, answered_ns: u64) -> bool {
     let own = history.ops.iter().filter(|op| op.node.as_deref() == Some(node) && op.invoked_ns >= from_ns);
-    let mut said = own.filter_map(|op| Some((op, op.claim.as_ref().filter(|claim| claim.role.is_some())?)));
+    let mut said = own.filter_map(|op| Some((op, op.claim().filter(|claim| claim.role.is_some())?)));
     said.next()
         .is_some_and(|(op, claim)| op.end_ns() < answered_ns && claim.role.as_deref() == Some("follower"))
         && said.find(|(op, _)| op.end_ns() >= answered_ns).is_some_and(|(_, claim)| claim.leads())
@@ -151,7 +150,7 @@ fn had_to_serve(run: &Run, node: &str, from_ns: u64) -> bool {
     let history = run.history;
     let later =
         || history.ops.iter().filter(|op| op.node.as_deref() == Some(node) && op.invoked_ns >= from_ns);
-    let said = later().filter_map(|op| op.claim.as_ref()).rfind(|claim| claim.role.is_some());
+    let said = later().filter_map(|op| op.claim()).rfind(|claim| claim.role.is_some());
     let follows = said.is_some_and(|claim| !claim.leads());
     later().any(|op| op.is_load() && !(follows && loads::spec_in(run.load, &op.f).mutates()))
 }
@@ -210,23 +209,10 @@ mod tests {
     use histories::history::{Claim, Delivery, Entry, Life, Value};
 
     fn op(f: &str, invoked_ns: u64, returned_ns: u64, outcome: Outcome) -> Op {
-        Op {
-            index: invoked_ns,
-            end_index: None,
-            process: 0,
-            f: f.into(),
-            key: Some("k".into()),
-            value: Value::Nil,
-            node: Some("A".into()),
-            version: None,
-            invoked_ns,
-            returned_ns: Some(returned_ns),
-            outcome,
-            error: None,
-            snapshot: None,
-            claim: None,
-            entries: None,
-        }
+        let mut op = Op::invoked(invoked_ns, invoked_ns, 0, f.into());
+        (op.key, op.node) = (Some("k".into()), Some("A".into()));
+        op.complete(returned_ns, returned_ns, outcome);
+        op
     }
 
     fn life(ready_ns: u64, ended_ns: Option<u64>) -> Life {
@@ -243,8 +229,8 @@ mod tests {
     #[test]
     fn a_follower_has_to_serve_only_reads() {
         let had_to = |role: &str, f: &str| {
-            let claim = Some(Box::new(Claim { role: Some(role.into()), ..Claim::default() }));
-            let ops = vec![Op { claim, ..op("status", 5, 6, Outcome::Ok) }, op(f, 7, 8, Outcome::Fail)];
+            let mut ops = vec![op("status", 5, 6, Outcome::Ok), op(f, 7, 8, Outcome::Fail)];
+            ops[0].details_mut().claim = Some(Claim { role: Some(role.into()), ..Claim::default() });
             had_to_serve(&Run::new(&History { ops, ..History::default() }), "A", 4)
         };
         assert!(!had_to("follower", "txn"));
@@ -303,7 +289,7 @@ mod tests {
             evidence: Evidence { aimless: Some(true), ..Evidence::default() },
         };
         let lives = [("A", vec![life(1, None)]), ("B", vec![life(1, Some(100)), life(200, None)])];
-        let lives = lives.into_iter().map(|(node, lives)| (Arc::from(node), lives)).collect();
+        let lives = lives.into_iter().map(|(node, lives)| (node.into(), lives)).collect();
         let result = AVAILABILITY.check(&History { ops, lives, faults: vec![aimless], ..History::default() });
         let row = |row: &Json| {
             let counts = ["ok", "fail", "info"].map(|name| row[name].as_u64().unwrap());

@@ -124,10 +124,10 @@ pub static CONVERGENCE: Check = Check {
             let is_one = |op: &&Op| {
                 &*op.f == "snapshot"
                     && op.node.as_deref() == Some(name)
-                    && op.snapshot.is_none()
+                    && op.snapshot().is_none()
                     && is_meant(&op.index)
             };
-            let error = history.ops.iter().rfind(is_one).and_then(|op| op.error.as_deref());
+            let error = history.ops.iter().rfind(is_one).and_then(|op| op.error());
             (name, error.map(|error| format!(" ({error})")).unwrap_or_default())
         };
         let unknown = if let [first, ..] = finals.not_understood[..] {
@@ -214,7 +214,7 @@ fn contradicting_reads(run: &Run, finals: &Finals) -> impl Iterator<Item = Conve
     let is_due = run.history.declared.promises.is_some()
         && run.history.ending.is_some()
         && run.history.converged_ms.is_some();
-    let reads = (0..).zip(&facts.observations).filter(|(_, read)| is_due && read.op.snapshot.is_none());
+    let reads = (0..).zip(&facts.observations).filter(|(_, read)| is_due && read.op.snapshot().is_none());
     let late = reads.filter(|(_, read)| read.asked_ns() > finals.shown_ns(read.node));
     let last: BTreeMap<_, ObservationId> =
         late.map(|(id, read)| ((read.node, read.key, &read.op.f), id)).collect();
@@ -242,7 +242,7 @@ fn late(run: &Run) -> Option<LateAgreement> {
     }
     let over_ns = history.phase_began_ns(Phase::Settle)? + allowed_ms * 1_000_000;
     let shown: Vec<&Op> =
-        history.ops.iter().filter(|op| op.snapshot.is_some() && op.invoked_ns >= over_ns).collect();
+        history.ops.iter().filter(|op| op.snapshot().is_some() && op.invoked_ns >= over_ns).collect();
     let shard_of = |op: &Op| {
         run.history
             .declared
@@ -253,7 +253,7 @@ fn late(run: &Run) -> Option<LateAgreement> {
     let differs = |pair: &&[&Op]| {
         pair[0].node != pair[1].node
             && shard_of(pair[0]) == shard_of(pair[1])
-            && pair[0].snapshot != pair[1].snapshot
+            && pair[0].snapshot() != pair[1].snapshot()
     };
     // Nodes that agreed between two snapshots may have been in time.
     let ops = shown.windows(2).find(differs).map(|pair| vec![pair[0].index, pair[1].index])?;
@@ -268,7 +268,7 @@ fn late(run: &Run) -> Option<LateAgreement> {
 /// A wiped node that differs from all replicas, and may be one of them, as a working follower may have failed the same operations.
 fn may_have_diverged<'h>(run: &Run<'h>, finals: &Finals<'h>) -> Option<&'h str> {
     let values = |op: &'h Op| {
-        let held = op.snapshot.iter().flat_map(|snapshot| snapshot.iter());
+        let held = op.snapshot().into_iter().flat_map(|snapshot| snapshot.iter());
         held.map(|(key, held)| (key, &held.value)).filter(|(_, value)| **value != Value::Nil)
     };
     let differs = |own: &'h Op| !finals.nodes.iter().any(|(_, other)| values(own).eq(values(other)));
@@ -518,7 +518,7 @@ fn no_answer(facts: &Facts, node: NodeId) -> Violation {
     let tried = last_asked(facts.history, name);
     let cause =
         Cause::of(gone, |(life, ns)| format!("{name}'s process {} at {}.", ended(life), at(ns))).or(|| {
-            let error = tried.and_then(|op| op.error.as_deref());
+            let error = tried.and_then(|op| op.error());
             Cause::of(error, |error| format!("The last request to {name} ended with: {error}."))
         });
     let story = format!("{name} did not show its state after all faults had been lifted.");

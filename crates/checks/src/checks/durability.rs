@@ -476,10 +476,13 @@ fn restarted_empty(facts: &Facts, node: NodeId, started_ns: Option<u64>) -> Caus
     let name = facts.node_name(node);
     let Some(started_ns) = started_ns else { return Cause::none() };
     let first = facts.history.ops.iter().find(|op| {
-        op.is_ok() && op.node.as_deref() == Some(name) && op.snapshot.is_some() && op.invoked_ns >= started_ns
+        op.is_ok()
+            && op.node.as_deref() == Some(name)
+            && op.snapshot().is_some()
+            && op.invoked_ns >= started_ns
     });
     let had = facts.writes.iter().any(|write| write.node == node && write.acked_ns() < started_ns);
-    let empty = first.filter(|op| op.snapshot.as_ref().is_some_and(|held| held.is_empty()));
+    let empty = first.filter(|op| op.snapshot().is_some_and(|held| held.is_empty()));
     Cause::of(empty.filter(|_| had), |op| {
         format!(
             "{name} had nothing at all when it was started again: its first state, at {}, was empty.",

@@ -34,11 +34,11 @@ fn check(run: &Run) -> CheckResult {
     };
     let mut was_tempted = false;
     for op in history.ops.iter().filter(|op| &*op.f == "status" && op.is_ok()) {
-        let Some((term, leads)) = op.claim.as_ref().and_then(|it| Some((it.term?, it.leads()))) else {
+        let Some((term, leads)) = op.claim().and_then(|it| Some((it.term?, it.leads()))) else {
             continue;
         };
         let (last, last_term, earlier) = known.entry(node(op)).or_insert((op, term, None));
-        let followed = last.index != op.index && last.claim.as_ref().is_some_and(|it| !it.leads());
+        let followed = last.index != op.index && last.claim().is_some_and(|it| !it.leads());
         was_tempted =
             was_tempted || followed && reach.find(node(op)).is_some_and(|place| is_outvoted(place, last, op));
         if term != *last_term {

@@ -7,7 +7,7 @@
 use crate::facts::ends::watched_since_ns;
 use crate::findings::conclusion;
 use crate::findings::text::{at, without_escapes};
-use crate::{Check, CheckResult, MAX_VIOLATIONS, Run, Scope, Violation, counts};
+use crate::{Check, CheckResult, MAX_VIOLATIONS, Run, Violation, counts};
 use histories::history::Phase;
 use histories::history::hash::FastSet;
 
@@ -16,7 +16,6 @@ pub static FORBIDDEN_LINES: Check = Check {
     about: "No node prints a line that matches a pattern of `cluster.forbid-in-log`.",
     default_mode: |_| None,
     timeless: true,
-    scope: Scope::Stream,
     of_whole_run: true,
     counted: &[("logs", "log searched", "logs searched")],
     check,

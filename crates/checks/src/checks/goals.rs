@@ -54,7 +54,7 @@ fn routed(history: &History) -> Option<&Routed> {
 }
 
 fn goals(run: &Run, routed: &Routed) -> Vec<Goal> {
-    let (history, asked) = (run.history, run.history.goals());
+    let (history, asked) = (run.history, run.history.declared.goals.unwrap_or_default());
     let below = |kind, name, figure, limit, unit| Goal {
         kind,
         name,
@@ -97,7 +97,7 @@ fn goals(run: &Run, routed: &Routed) -> Vec<Goal> {
 }
 
 fn check(run: &Run) -> CheckResult {
-    if run.history.goals() == Goals::default() {
+    if run.history.declared.goals.unwrap_or_default() == Goals::default() {
         return CheckResult::unknown("the run has no goals; `goals` in `[maelstrom]` sets some");
     }
     let Some(routed) = routed(run.history) else {

@@ -22,7 +22,7 @@ use crate::facts::unversioned::without_versions;
 use crate::facts::{Facts, KeyId, LifeId, NodeId, ObservationId, SessionStep, Witness, WriteId};
 use crate::findings::Findings;
 use crate::findings::session::SessionViolation;
-use crate::{Check, DetectedMistake, Need, Scope, levels};
+use crate::{Check, DetectedMistake, Need, levels};
 use histories::history::Level;
 use histories::history::hash::FastMap;
 
@@ -44,7 +44,6 @@ pub static MONOTONIC_READS: Check = Check {
     about: "What a client reads from its node never gets older.",
     needs: &[Need::Versions],
     timeless: true,
-    scope: Scope::Key,
     notices: &[DetectedMistake::ReadsAfterRead],
     across_nodes: Some(&levels::MONOTONIC_READS),
     counted: &[("reads_after_read", "read after an own read", "reads after own reads")],

@@ -24,12 +24,12 @@ use crate::counts;
 use crate::facts::by_time::undecided;
 use crate::facts::floor::ProvenVersions;
 use crate::facts::unversioned::without_versions;
-use crate::facts::{Facts, KeyId, LifeId, NodeId, ObservationId, SessionStep, Shown, Witness, WriteId};
+use crate::facts::{Facts, KeyId, LifeId, NodeId, ObservationId, SessionStep, Shown, Witness, Write, WriteId};
 use crate::findings::Findings;
 use crate::findings::session::SessionViolation;
-use crate::{Check, DetectedMistake, Need, Scope, levels};
+use crate::{Check, DetectedMistake, Need, levels};
 use histories::history::Level;
-use histories::history::hash::FastMap;
+use histories::history::hash::{FastMap, FastSet};
 use session_reads::{SessionReadResult, SessionReads};
 
 mod session_reads;
@@ -51,7 +51,6 @@ pub static READ_YOUR_WRITES: Check = Check {
     about: "A client reads its own acknowledged writes, or something newer: at its node, and by a session read anywhere.",
     needs: &[Need::Versions, Need::DoneWrites, Need::OwnWrites],
     timeless: true,
-    scope: Scope::Key,
     notices: &[DetectedMistake::ReadsAfterWrite],
     across_nodes: Some(&levels::READ_YOUR_WRITES),
     counted: &[("reads_after_own_write", "read after an own write", "reads after own writes")],
@@ -64,9 +63,13 @@ pub static READ_YOUR_WRITES: Check = Check {
         let mut session_reads = SessionReads::default();
         let (mut pairs, mut judged, mut excused) = (0_u64, 0_u64, false);
         let mut doubtful = None;
+        // Most writes of a long run are never read by their session, and need not be remembered.
+        let reads = facts.observations.iter().filter(|read| read.op.level().is_some());
+        let read: FastSet<(u64, KeyId)> = reads.map(|read| (read.op.process, read.key)).collect();
+        let is_read = |write: &Write| write.acked() && read.contains(&(write.op.process, write.key));
         for step in &facts.steps {
             match *step {
-                SessionStep::Write(id) if facts.write(id).acked() => {
+                SessionStep::Write(id) if is_read(facts.write(id)) => {
                     let write = facts.write(id);
                     let place = (write.op.process, write.node, write.key);
                     floor.raise(facts, place, Witness::Write(id));

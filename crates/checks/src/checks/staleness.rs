@@ -72,7 +72,7 @@ fn by_key<'f>(facts: &'f Facts) -> impl Iterator<Item = (Vec<WriteId>, Vec<Obser
     let writes = Groups::new(facts.keys.all().len(), writes.map(|(id, write)| (write.key, id)));
     let reads = (0..).zip(&facts.observations);
     let reads =
-        reads.filter(|(_, read)| read.op.snapshot.is_none() && (read.is_nil() || read.stamp.is_some()));
+        reads.filter(|(_, read)| read.op.snapshot().is_none() && (read.is_nil() || read.stamp.is_some()));
     let reads = Groups::new(facts.keys.all().len(), reads.map(|(id, read)| (read.key, id)));
     facts.keys.all().filter_map(move |key| {
         let (mut writes, mut reads) = (writes.of(key).to_vec(), reads.of(key).to_vec());

@@ -9,7 +9,7 @@ use histories::history::Op;
 /// The commonest error of the `failed` operations, and what their nodes logged meanwhile, in parentheses after a space.
 pub(super) fn errors(run: &Run, failed: &[&Op]) -> String {
     let mut counts: BTreeMap<&str, usize> = BTreeMap::new();
-    for error in failed.iter().filter_map(|op| op.error.as_deref()) {
+    for error in failed.iter().filter_map(|op| op.error()) {
         *counts.entry(error).or_default() += 1;
     }
     let commonest = counts.into_iter().max_by_key(|(_, count)| *count).map(|(error, _)| error.to_owned());

@@ -154,8 +154,9 @@ fn met<'h>(run: &Run<'h>, fault: &Fault) -> Option<&'h Op> {
     }
     // The end of a process, or an operator's work, also tests what is left of all earlier operations.
     let is_lasting = fault.does(&[Impact::EndsProcess]) || Maintenance::of(&fault.f).is_some();
-    client_ops(run.history)
-        .find(|op| fault.overlaps(op.invoked_ns, op.returned_ns.filter(|_| !is_lasting).unwrap_or(u64::MAX)))
+    client_ops(run.history).find(|op| {
+        fault.overlaps(op.invoked_ns, op.returned_ns().filter(|_| !is_lasting).unwrap_or(u64::MAX))
+    })
 }
 
 /// Whether nodes that promise to keep their data on disk may have it where a power loss does not reach.

@@ -70,7 +70,7 @@ pub(super) fn entry(run: &Run, decided: &[Check]) -> Option<Entry> {
     };
     let later = &history.ops[history.ops.partition_point(|op| op.invoked_ns < ended_ns)..];
     let seen = later.iter().rev().find_map(shown).ok_or_else(|| {
-        let advice = match later.iter().any(|op| op.is_ok() && (op.is_load() || op.snapshot.is_some())) {
+        let advice = match later.iter().any(|op| op.is_ok() && (op.is_load() || op.snapshot().is_some())) {
             true if run.load.custom.is_some() => "; `final` in `[load]` names the operations that read it",
             true => run.setup.key_or_flag(
                 "; that needs reads in `mix` of `[load]`, and a fault that ends earlier or a check such as `durability`",
@@ -131,7 +131,7 @@ fn has_outlasted(run: &Run, checks: &[&Check], sees: impl Fn(&Check, &Op) -> boo
     };
     history.ops.iter().rev().any(|op| {
         checks.iter().any(|check| sees(check, op) && tells(check, op))
-            && (op.snapshot.is_some()
+            && (op.snapshot().is_some()
                 || keys(run, op, false)
                     .iter()
                     .filter_map(|key| renewed.get(key))
@@ -154,7 +154,7 @@ fn shows_state(run: &Run, check: &Check, op: &Op) -> bool {
         run.history.declared.checkers.iter().any(|own| own.name == check.name && own.role != Role::Checker)
     };
     match load.custom {
-        _ if op.snapshot.is_some() => !is_model(),
+        _ if op.snapshot().is_some() => !is_model(),
         // Where every operation changes something, each answer may tell of the state too.
         Some(declared) => {
             !spec.mutates()

@@ -96,6 +96,6 @@ pub(super) fn informs(history: &History, check: &Check, op: &Op) -> bool {
             Some(plain) => {
                 op.is_load() && plain.is_informed_by(&op.f) && (check.plain.is_some() || is_of_session())
             }
-            None => op.is_load() || op.snapshot.is_some(),
+            None => op.is_load() || op.snapshot().is_some(),
         }
 }

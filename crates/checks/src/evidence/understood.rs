@@ -19,7 +19,7 @@ pub(super) fn entry(run: &Run) -> Option<Entry> {
     let of_store: FastSet<_> = reads
         .clone()
         .filter(|op| history.not_understood[&op.index].starts_with('{'))
-        .map(|op| &op.error)
+        .map(|op| op.error())
         .collect();
     if of_store.is_empty() {
         return None;
@@ -31,7 +31,7 @@ pub(super) fn entry(run: &Run) -> Option<Entry> {
         .filter(|op| op.is_ok() && op.is_load() && run.load.spec(&op.f).effect == Effect::Replaces);
     let written_ns: FastMap<_, u64> = writes.map(|op| (&op.key, op.end_ns())).collect();
     let read = reads.into_iter().find(|op| {
-        of_store.contains(&op.error)
+        of_store.contains(&op.error())
             && written_ns.get(&op.key).is_some_and(|ns| *ns < op.invoked_ns)
             && !names_another(op)
     })?;

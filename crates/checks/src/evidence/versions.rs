@@ -70,7 +70,7 @@ fn served(run: &Run, version: &str, tenures: &[Tenure]) -> Result<Vec<u64>, Stri
         tenures.iter().any(|(node, up)| {
             op.node.as_deref().is_none_or(|asked| asked == *node || !has_clients(node))
                 && up.contains(&op.invoked_ns)
-                && op.returned_ns.is_some_and(|ns| ns < up.end)
+                && op.returned_ns().is_some_and(|ns| ns < up.end)
         })
     };
     let own: Vec<&Op> = history.ops.iter().filter(is_own).collect();

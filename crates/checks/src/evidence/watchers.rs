@@ -45,7 +45,7 @@ pub fn shut_out<'h>(run: &Run<'h>) -> Vec<&'h Op> {
         let (last, until_ns) = watchers.entry((&op.key, watcher)).or_insert((op, 0));
         if op.is_ok() {
             *until_ns = history.unsubscribed.get(&op.process).map_or(u64::MAX, |ns| *ns.max(until_ns));
-        } else if op.returned_ns.is_some() || last.is_ok() {
+        } else if op.returned_ns().is_some() || last.is_ok() {
             *last = op;
         }
     }

@@ -12,7 +12,7 @@ use super::{Facts, KeyId, Names, NodeId, Observation, ObservationId, SessionStep
 use crate::Setup;
 use crate::copies::Copies;
 use histories::history::hash::{FastMap, FastSet};
-use histories::history::{History, Level, Op, Outcome, Value, Version};
+use histories::history::{History, Level, Name, Op, Outcome, Value, Version};
 
 impl<'h> Facts<'h> {
     pub fn new(history: &'h History, setup: Setup) -> Self {
@@ -44,7 +44,7 @@ impl<'h> Facts<'h> {
             origins_are_nodes: true,
         };
         for node in &history.contract.nodes {
-            facts.nodes.id(node);
+            facts.nodes.id(Name::new(node));
         }
         facts.add_writes();
         facts.has_left =
@@ -81,16 +81,18 @@ impl<'h> Facts<'h> {
     }
 
     fn add_writes(&mut self) {
-        self.by_value.first.reserve(self.history.ops.iter().filter(|op| op.writes()).count());
+        let count = self.history.ops.iter().filter(|op| op.changes()).count();
+        self.by_value.first.reserve(count);
+        self.writes.reserve_exact(count);
         for op in &self.history.ops {
-            if let Some(node) = &op.node {
+            if let Some(node) = op.node {
                 self.nodes.id(node);
             }
-            let Some(key) = &op.key else { continue };
+            let Some(key) = op.key else { continue };
             let key = self.keys.id(key);
-            let (Some(node), "write" | "delete") = (&op.node, &*op.f) else { continue };
+            let (Some(node), Name::WRITE | Name::DELETE) = (op.node, op.f) else { continue };
             let id = self.writes.len() as WriteId;
-            if &*op.f == "write" {
+            if op.f == Name::WRITE {
                 self.by_value.add(&op.value, id);
             }
             let node = self.nodes.id(node);
@@ -99,24 +101,21 @@ impl<'h> Facts<'h> {
     }
 
     fn judge_origins(&mut self) {
-        let named = |origin: &str| origin.is_empty() || self.nodes.find(origin).is_some();
-        self.origins_are_nodes = self.history.ops.iter().all(|op| {
-            let held = op.snapshot.iter().flat_map(|snapshot| snapshot.values());
-            let held = held.filter_map(|held| held.version.as_ref());
-            op.version.iter().chain(held).all(|version| named(&version.origin))
-        });
+        let is_named = |origin: Name| origin == Name::EMPTY || self.nodes.get(origin).is_some();
+        self.origins_are_nodes =
+            self.history.ops.iter().flat_map(Op::versions).all(|version| is_named(version.origin));
     }
 
     fn coordinator_rank(&self, node: NodeId) -> u32 {
-        if self.origins_are_nodes { self.origins.rank(self.nodes.name(node)) } else { 0 }
+        if self.origins_are_nodes { self.origins.rank(self.nodes.names[node as usize]) } else { 0 }
     }
 
     fn stamp_writes_by_ack(&mut self) {
         for place in 0..self.writes.len() {
             let write = &self.writes[place];
-            let (true, Some(version)) = (write.acked(), &write.op.version) else { continue };
+            let (true, Some(version)) = (write.acked(), write.op.version()) else { continue };
             let mut stamp = self.origins.stamp(version);
-            let another = self.nodes.find(&version.origin).is_some_and(|origin| origin != write.node);
+            let another = self.nodes.get(version.origin).is_some_and(|origin| origin != write.node);
             if another {
                 continue;
             }
@@ -129,35 +128,39 @@ impl<'h> Facts<'h> {
 
     fn add_observations(&mut self) {
         let mut write = 0;
+        let reads = self.history.ops.iter().filter(|op| op.is_ok() && op.level().is_some()).count();
+        let entries: usize = self.history.ops.iter().filter_map(Op::snapshot).map(|held| held.len()).sum();
+        self.observations.reserve_exact(reads + entries);
+        self.steps.reserve_exact(reads + self.writes.len());
         let (history, asks_others) = (self.history, self.asks_others());
         let reads_ask_others = history.settled.is_some_and(|settled| settled.reads_ask_others);
         for op in &history.ops {
-            let Some(node) = op.node.as_ref().map(|node| self.nodes.id(node)) else { continue };
+            let Some(node) = op.node.map(|node| self.nodes.id(node)) else { continue };
             let local = || {
                 matches!(op.level(), None | Some(Level::Plain))
-                    && (!(asks_others || reads_ask_others && op.snapshot.is_none())
+                    && (!(asks_others || reads_ask_others && op.snapshot().is_none())
                         || answered_alone(history, op))
             };
-            match (&*op.f, &op.key, &op.snapshot) {
-                ("write" | "delete", Some(_), _) => {
+            match (op.f, op.key, op.snapshot()) {
+                (Name::WRITE | Name::DELETE, Some(_), _) => {
                     self.steps.push(SessionStep::Write(write));
                     write += 1;
                 }
                 (_, Some(key), _) if op.is_ok() && op.level().is_some() => {
                     let key = self.keys.id(key);
                     self.steps.push(SessionStep::Read(self.observations.len() as ObservationId));
-                    self.add_observation(op, node, key, (&op.value, op.version.as_ref()), local());
+                    self.add_observation(op, node, key, (&op.value, op.version()), local());
                 }
                 (_, _, Some(snapshot)) if op.is_ok() => {
                     let local = local();
                     for (name, held) in snapshot.iter() {
-                        match self.keys.find(name) {
+                        match self.keys.get(*name) {
                             None if self.writers(&held.value).is_empty() => {
                                 self.foreign_keys.extend([&**name]);
                             }
                             known => {
-                                let key = known.unwrap_or_else(|| self.keys.id(name));
-                                let shown = (&held.value, held.version.as_ref());
+                                let key = known.unwrap_or_else(|| self.keys.id(*name));
+                                let shown = (&held.value, held.version);
                                 self.add_observation(op, node, key, shown, local);
                             }
                         }
@@ -173,7 +176,7 @@ impl<'h> Facts<'h> {
         op: &'h Op,
         node: NodeId,
         key: KeyId,
-        (value, version): (&'h Value, Option<&Version>),
+        (value, version): (&'h Value, Option<Version>),
         local: bool,
     ) {
         let writer = match self.writers(value) {

@@ -1,7 +1,7 @@
 //! The writes and observations that [`Facts`](super::Facts) indexes, and their ids.
 
 use crate::facts::stamp::Stamp;
-use histories::history::{Level, Op, Outcome, Value};
+use histories::history::{Level, Name, Op, Outcome, Value};
 
 /// Index of a node in [`Facts::nodes`](crate::facts::Facts::nodes).
 pub type NodeId = u32;
@@ -33,7 +33,7 @@ pub struct Write<'h> {
 
 /// Whether the answer says that too few replicas took the request.
 pub fn missed_quorum(op: &Op) -> bool {
-    op.claim.as_ref().is_some_and(|claim| claim.achieved == Some(false))
+    op.claim().is_some_and(|claim| claim.achieved == Some(false))
 }
 
 impl Write<'_> {
@@ -48,11 +48,11 @@ impl Write<'_> {
 
     /// Whether the answer says that a leader took it.
     pub fn led(&self) -> bool {
-        self.op.claim.as_ref().is_some_and(|claim| claim.leader.is_some() || claim.term.is_some())
+        self.op.claim().is_some_and(|claim| claim.leader.is_some() || claim.term.is_some())
     }
 
     pub fn deletes(&self) -> bool {
-        &*self.op.f == "delete"
+        self.op.f == Name::DELETE
     }
 
     /// Whether it is a delete that may have taken effect.

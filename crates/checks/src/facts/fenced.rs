@@ -20,7 +20,7 @@ pub fn mark_failures(calls: &mut Calls, history: &History, unconfirmed: &BTreeSe
     // The node, and the number of the stretch between upsets. An operation that overlaps an upset lies in no stretch.
     let place = |op: &Op| {
         let [first, last] =
-            [op.invoked_ns, op.returned_ns?].map(|ns| upsets.partition_point(|upset| *upset <= ns));
+            [op.invoked_ns, op.returned_ns()?].map(|ns| upsets.partition_point(|upset| *upset <= ns));
         (first == last).then(|| (op.node.clone(), first))
     };
     // For each node and stretch, when its first accepted write began, and when its last did.
@@ -32,7 +32,7 @@ pub fn mark_failures(calls: &mut Calls, history: &History, unconfirmed: &BTreeSe
 
     let was_serving = |op: &Op| {
         let span = place(op).and_then(|place| served.get(&place));
-        span.is_some_and(|&(from_ns, to_ns)| from_ns < op.invoked_ns && op.returned_ns < Some(to_ns))
+        span.is_some_and(|&(from_ns, to_ns)| from_ns < op.invoked_ns && op.returned_ns() < Some(to_ns))
     };
     let is_failed_write = |op: &&Op| op.outcome == Outcome::Fail && &*op.f == "write";
     let is_refused = |op: &Op| was_serving(op) && !refers(op) && !unconfirmed.contains(&op.index);

@@ -44,7 +44,7 @@ fn ends_with_answers(load: &Load) -> bool {
 pub fn undrained<'h>(history: &'h History, load: &Load) -> Option<&'h str> {
     let settled = history.settled.filter(|_| load.replica == Replica::Drained)?;
     let ops = || history.ops.iter().filter(|op| op.is_load());
-    let end_ns = ops().filter_map(|op| op.returned_ns).max()?;
+    let end_ns = ops().filter_map(|op| op.returned_ns()).max()?;
     // The duration of the round is rounded down.
     let round_ns = end_ns.saturating_sub(settled.look_ms.saturating_add(1).saturating_mul(1_000_000));
     Some(ops().find(|op| op.invoked_ns >= round_ns && !op.is_ok())?.node.as_deref().unwrap_or("a node"))

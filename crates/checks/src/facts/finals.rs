@@ -58,7 +58,7 @@ impl<T: Copy> ByNodeAndKey<T> {
 
 /// Whether `node` ever returned a value when it was read.
 fn was_read(facts: &Facts, node: NodeId) -> bool {
-    facts.observations.iter().any(|read| read.node == node && read.op.snapshot.is_none() && !read.is_nil())
+    facts.observations.iter().any(|read| read.node == node && read.op.snapshot().is_none() && !read.is_nil())
 }
 
 /// What clients have asked of the last process of `node` once it was ready.
@@ -117,7 +117,8 @@ impl<'h> Finals<'h> {
             // Older histories do not record how the phase ended.
             None => settle_ns.saturating_add(history.contract.settle_within_ms.saturating_mul(1_000_000)),
         };
-        let last_ns = history.ops.iter().map(|op| op.returned_ns.unwrap_or(op.invoked_ns)).max().unwrap_or(0);
+        let last_ns =
+            history.ops.iter().map(|op| op.returned_ns().unwrap_or(op.invoked_ns)).max().unwrap_or(0);
         let last_ns = last_ns.max(history.phase_began_ns(Phase::Done).unwrap_or(0));
         if history.converged_ms.is_none() && history.settled.is_none() && last_ns < deadline_ns {
             return Err("the history breaks off before the settle phase was over; let the run go on until it ends by itself".into());
@@ -170,7 +171,7 @@ impl<'h> Finals<'h> {
         let mut refused: FastMap<&str, u64> = FastMap::default();
         let (mut not_understood, mut closed): (FastSet<&str>, FastSet<&str>) = Default::default();
         for op in &history.ops {
-            if &*op.f == "snapshot" && op.end_index.is_some() && op.outcome != Outcome::Ok {
+            if &*op.f == "snapshot" && op.end_index().is_some() && op.outcome != Outcome::Ok {
                 if op.invoked_ns < self.settle_ns {
                     continue;
                 }
@@ -236,7 +237,7 @@ impl<'h> Finals<'h> {
         let finals: FastMap<NodeId, u64> = self.nodes.iter().map(|(node, op)| (*node, op.index)).collect();
         let mut first: FastMap<NodeId, u64> = FastMap::default();
         for (id, observation) in facts.observations.iter().enumerate() {
-            if observation.op.snapshot.is_none() || observation.asked_ns() < self.settle_ns {
+            if observation.op.snapshot().is_none() || observation.asked_ns() < self.settle_ns {
                 continue;
             }
             if *first.entry(observation.node).or_insert(observation.op.index) == observation.op.index {

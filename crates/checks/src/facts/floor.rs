@@ -3,7 +3,7 @@
 use std::hash::Hash;
 
 use crate::facts::stamp::Stamp;
-use crate::facts::{Facts, LifeId, NodeId, ObservationId, Witness, WriteId};
+use crate::facts::{Facts, LifeId, NodeId, Witness};
 use histories::history::hash::FastMap;
 
 #[derive(Clone, Copy)]
@@ -12,29 +12,34 @@ pub enum ReplayEvent {
     Returned(Witness),
 }
 
-/// See [`Facts::replay_order`]. O(n log n).
-fn replay_order(facts: &Facts) -> [Vec<Witness>; 2] {
-    let writes = (0..facts.writes.len() as WriteId).filter(|id| facts.write(*id).acked()).map(Witness::Write);
-    let observations = (0..facts.observations.len() as ObservationId).map(Witness::Observation);
-    let mut invoked: Vec<Witness> = writes.chain(observations).collect();
+/// The witnesses in the order of their invocations, and in that of their returns. Each is the index of a write, or that of an observation
+/// after the number of writes. O(n log n).
+fn replay_order(facts: &Facts) -> [Vec<u32>; 2] {
+    let all = 0..(facts.writes.len() + facts.observations.len()) as u32;
+    let op = |at: &u32| facts.op(witness(facts, *at));
+    let mut invoked = Vec::from_iter(all.filter(|at| op(at).is_ok()));
     // Both parts are in order already, so that this only merges them.
-    invoked.sort_by_key(|witness| (facts.op(*witness).invoked_ns, facts.op(*witness).index));
+    invoked.sort_by_key(|at| (op(at).invoked_ns, op(at).index));
     let mut returned = invoked.clone();
-    returned.sort_by_cached_key(|witness| (facts.op(*witness).end_ns(), facts.op(*witness).index));
+    returned.sort_by_key(|at| (op(at).end_ns(), op(at).index));
     [invoked, returned]
+}
+
+fn witness(facts: &Facts, at: u32) -> Witness {
+    at.checked_sub(facts.writes.len() as u32).map_or(Witness::Write(at), Witness::Observation)
 }
 
 /// Calls `see` for the invocation and the return of every acknowledged write and every observation, in time order. At
 /// equal times invocations come first, so that such operations count as concurrent.
 pub fn replay(facts: &Facts, mut see: impl FnMut(ReplayEvent)) {
     let [invoked, returned] = facts.replay_order.get_or_init(|| replay_order(facts));
-    let mut returned = returned.iter().copied().peekable();
-    for witness in invoked {
-        let now_ns = facts.op(*witness).invoked_ns;
+    let mut returned = returned.iter().map(|at| witness(facts, *at)).peekable();
+    for witness in invoked.iter().map(|at| witness(facts, *at)) {
+        let now_ns = facts.op(witness).invoked_ns;
         while let Some(earlier) = returned.next_if(|earlier| facts.op(*earlier).end_ns() < now_ns) {
             see(ReplayEvent::Returned(earlier));
         }
-        see(ReplayEvent::Invoked(*witness));
+        see(ReplayEvent::Invoked(witness));
     }
     returned.for_each(|witness| see(ReplayEvent::Returned(witness)));
 }

@@ -9,10 +9,10 @@ pub fn follows(history: &History, node: &str) -> bool {
 
 /// Whether the answer to `op` says so.
 pub fn names_another(op: &Op) -> bool {
-    refers(op) || op.claim.as_ref().is_some_and(|claim| claim.role.is_some() && !claim.leads())
+    refers(op) || op.claim().is_some_and(|claim| claim.role.is_some() && !claim.leads())
 }
 
 /// Whether the answer to `op` names another node as the leader.
 pub(crate) fn refers(op: &Op) -> bool {
-    op.claim.as_ref().is_some_and(|claim| claim.leader.is_some() && claim.leader != op.node)
+    op.claim().is_some_and(|claim| claim.leader.is_some() && claim.leader != op.node)
 }

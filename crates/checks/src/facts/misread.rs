@@ -162,12 +162,12 @@ pub fn without_misread_values(history: &History, setup: Setup) -> Option<(String
     let mut understood: FastSet<&str> = FastSet::default();
     let mut strange: BTreeMap<&str, Vec<&Value>> = BTreeMap::new();
     for op in history.ops.iter().filter(|op| op.is_ok()) {
-        let kind = match (&op.snapshot, op.level()) {
+        let kind = match (op.snapshot(), op.level()) {
             (Some(_), _) | (_, Some(_)) => &*op.f,
             (None, None) => continue,
         };
-        let held = op.snapshot.iter().flat_map(|held| held.values()).map(|held| &held.value);
-        let single = op.snapshot.is_none().then_some(&op.value);
+        let held = op.snapshot().into_iter().flat_map(|held| held.values()).map(|held| &held.value);
+        let single = op.snapshot().is_none().then_some(&op.value);
         for value in held.chain(single).filter(|value| !phantom::looks_like_default(value)) {
             if written.contains(value) {
                 understood.insert(kind);
@@ -213,9 +213,10 @@ pub fn without_misread_values(history: &History, setup: Setup) -> Option<(String
 /// Whether the first value that each kind of answer showed had been written. That is the usual case, and needs no table of all values.
 fn begins_with_written_values(history: &History) -> bool {
     let mut first: BTreeMap<&str, Option<&Value>> = BTreeMap::new();
-    for op in history.ops.iter().filter(|op| op.is_ok() && (op.snapshot.is_some() || op.level().is_some())) {
+    for op in history.ops.iter().filter(|op| op.is_ok() && (op.snapshot().is_some() || op.level().is_some()))
+    {
         let known = first.entry(&op.f).or_default();
-        let held = op.snapshot.iter().flat_map(|held| held.values()).map(|held| &held.value);
+        let held = op.snapshot().into_iter().flat_map(|held| held.values()).map(|held| &held.value);
         *known = known.or_else(|| held.chain([&op.value]).find(|value| !phantom::looks_like_default(value)));
     }
     let is_written = |value: &Value| history.ops.iter().any(|op| op.value == *value && &*op.f == "write");
@@ -232,7 +233,7 @@ fn never_there<'h>(history: &'h History, understood: &FastSet<&str>) -> Option<&
     let mut deleted: FastSet<&str> = FastSet::default();
     let at = |op: &'h Op| Some((op.node.as_deref()?, op.key.as_deref()?));
     for op in &history.ops {
-        if let Some(held) = &op.snapshot {
+        if let Some(held) = op.snapshot() {
             let there = held.iter().filter(|(_, held)| held.value != Value::Nil);
             shown.extend(
                 op.node
@@ -241,7 +242,7 @@ fn never_there<'h>(history: &'h History, understood: &FastSet<&str>) -> Option<&
                     .flat_map(|node| there.clone().map(move |(key, _)| (node, &**key))),
             );
         }
-        match (&*op.f, at(op), op.returned_ns) {
+        match (&*op.f, at(op), op.returned_ns()) {
             ("delete", Some((_, key)), _) => {
                 deleted.insert(key);
             }
@@ -254,7 +255,7 @@ fn never_there<'h>(history: &'h History, understood: &FastSet<&str>) -> Option<&
         }
     }
     let mut missed: BTreeMap<&str, (usize, usize)> = BTreeMap::new();
-    let reads = history.ops.iter().filter(|op| op.is_ok() && op.level().is_some() && op.snapshot.is_none());
+    let reads = history.ops.iter().filter(|op| op.is_ok() && op.level().is_some() && op.snapshot().is_none());
     for op in reads.filter(|op| !understood.contains(&*op.f) && op.value == Value::Nil) {
         let Some(place) = at(op).filter(|place| shown.contains(place) && !deleted.contains(place.1)) else {
             continue;

@@ -84,7 +84,7 @@ use crate::facts::stamp::{Origins, Stamp};
 use choices::Choices;
 pub use events::{KeyId, LifeId, NodeId, Observation, ObservationId, Witness, Write, WriteId, missed_quorum};
 use histories::history::hash::{FastMap, FastSet};
-use histories::history::{History, Op, Outcome, Tie, Value};
+use histories::history::{ByName, History, Name, Op, Outcome, Tie, Value};
 use silence::answered_alone;
 
 /// An operation of a client session.
@@ -95,27 +95,31 @@ pub enum SessionStep {
     Read(ObservationId),
 }
 
-/// Interns names as consecutive numbers.
+/// Numbers some names consecutively.
 #[derive(Default)]
-pub struct Names<'h> {
-    ids: FastMap<&'h str, u32>,
-    names: Vec<&'h str>,
+pub struct Names {
+    ids: ByName<u32>,
+    names: Vec<Name>,
 }
 
-impl<'h> Names<'h> {
-    fn id(&mut self, name: &'h str) -> u32 {
-        *self.ids.entry(name).or_insert_with(|| {
+impl Names {
+    fn id(&mut self, name: Name) -> u32 {
+        *self.ids.get_or_insert_with(name, || {
             self.names.push(name);
             self.names.len() as u32 - 1
         })
     }
 
-    pub fn find(&self, name: &str) -> Option<u32> {
+    pub fn get(&self, name: Name) -> Option<u32> {
         self.ids.get(name).copied()
     }
 
-    pub fn name(&self, id: u32) -> &'h str {
-        self.names[id as usize]
+    pub fn find(&self, name: &str) -> Option<u32> {
+        self.get(Name::new(name))
+    }
+
+    pub fn name(&self, id: u32) -> &'static str {
+        self.names[id as usize].as_str()
     }
 
     pub fn all(&self) -> std::ops::Range<u32> {
@@ -166,8 +170,8 @@ pub struct Facts<'h> {
     pub setup: Setup,
     pub origins: Origins,
     /// The contract's nodes in its order, then others.
-    pub nodes: Names<'h>,
-    pub keys: Names<'h>,
+    pub nodes: Names,
+    pub keys: Names,
     /// All writes, in order of invocation.
     pub writes: Vec<Write<'h>>,
     /// In order of invocation.
@@ -193,7 +197,7 @@ pub struct Facts<'h> {
     /// See [`Self::choices`].
     pub choices: OnceLock<Choices>,
     /// The acknowledged writes and the observations, in the order of their invocations and in that of their returns.
-    replay_order: OnceLock<[Vec<Witness>; 2]>,
+    replay_order: OnceLock<[Vec<u32>; 2]>,
     by_value: Writers<'h>,
     /// Per key: when it was last written or asked for, ns.
     last_asked_ns: Vec<u64>,

@@ -80,7 +80,6 @@ pub fn down(lives: &[Life]) -> Vec<(u64, u64)> {
 
 #[cfg(test)]
 mod tests {
-    use std::sync::Arc;
 
     use super::*;
     use histories::history::Fault;
@@ -117,7 +116,7 @@ mod tests {
             ("B", vec![life(Some(1), Some(120)), life(Some(180), None)]),
             ("C", vec![life(Some(1), None)]),
         ];
-        let lives = lives.into_iter().map(|(node, lives)| (Arc::from(node), lives)).collect();
+        let lives = lives.into_iter().map(|(node, lives)| (node.into(), lives)).collect();
         // A is already down during its pause.
         let faults = vec![pause("A", 110, Some(130)), pause("C", 300, None)];
         let outages = Outages::of(&History { lives, faults, ..History::default() });

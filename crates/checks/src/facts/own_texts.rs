@@ -3,8 +3,6 @@
 //! Ignoring them hides no loss: a replaced message would still be missing. A text that resembles a message, or is part of
 //! one, is kept: it may be corrupt or left by an earlier run.
 
-use std::sync::Arc;
-
 use crate::facts::phantom::looks_like_default;
 use crate::{CheckResult, Verdict};
 use histories::history::hash::FastSet;
@@ -47,9 +45,10 @@ impl WithoutOwnTexts {
         if own[0].is_some() {
             history.deliveries.retain(|delivery| !is_own(&delivery.entry.value));
         }
-        let logs = history.ops.iter_mut().filter_map(|op| op.entries.as_mut()).filter(|_| own[1].is_some());
-        for entries in logs.filter(|entries| entries.iter().any(|entry| is_own(&entry.value))) {
-            Arc::make_mut(entries).retain(|entry| !is_own(&entry.value));
+        let has_own =
+            |op: &&mut Op| own[1].is_some() && op.shown_entries().iter().any(|entry| is_own(&entry.value));
+        for entries in history.ops.iter_mut().filter(has_own).filter_map(Op::entries_mut) {
+            entries.retain(|entry| !is_own(&entry.value));
         }
         Some(Self { history, example })
     }

@@ -6,10 +6,9 @@
 //! compressed, encrypted or truncated in the record.
 
 use std::collections::BTreeMap;
-use std::sync::Arc;
 
 use histories::history::hash::{FastMap, FastSet};
-use histories::history::{History, Impact, Level, Op, Value};
+use histories::history::{History, Impact, Level, Name, Op, Value};
 
 use crate::facts::phantom::looks_like_default;
 use crate::facts::reach::Reach;
@@ -40,7 +39,7 @@ pub fn note(history: &mut History) {
 const MIN_VALUES: usize = 3;
 
 /// Per pair of nodes: the leaked values and the first proof.
-type Proofs<'h> = BTreeMap<(&'h Arc<str>, &'h Arc<str>), (FastSet<&'h Value>, String)>;
+type Proofs<'h> = BTreeMap<(&'h Name, &'h Name), (FastSet<&'h Value>, String)>;
 
 fn find(history: &History) -> Proofs<'_> {
     let reach = Reach::new(history);
@@ -58,7 +57,7 @@ fn find(history: &History) -> Proofs<'_> {
             continue;
         };
         // Without a completion it is unknown which nodes were asked.
-        let is_clear = write.end_index.is_some() && !history.asked_first.contains_key(&write.index);
+        let is_clear = write.end_index().is_some() && !history.asked_first.contains_key(&write.index);
         let Some(from) = write.node.as_ref().filter(|from| *from != to && is_clear) else { continue };
         let (Some(teller), Some(knower)) = (reach.find(from), reach.find(to)) else { continue };
         let since_ns = write.invoked_ns;
@@ -84,10 +83,11 @@ fn find(history: &History) -> Proofs<'_> {
 }
 
 /// Everything that nodes showed: (node, key, value, response time in ns).
-fn shown(history: &History) -> impl Iterator<Item = (&Arc<str>, Option<&Arc<str>>, &Value, u64)> {
+fn shown(history: &History) -> impl Iterator<Item = (&Name, Option<&Name>, &Value, u64)> {
     let answers = history.ops.iter().filter(|op| op.is_ok()).flat_map(|op| {
         let read = op.level().map(|_| (op.key.as_ref(), &op.value));
-        let held = op.snapshot.iter().flat_map(|all| all.iter()).map(|(key, held)| (Some(key), &held.value));
+        let held =
+            op.snapshot().into_iter().flat_map(|all| all.iter()).map(|(key, held)| (Some(key), &held.value));
         let entries = op.shown_entries().iter().map(|entry| (op.key.as_ref(), &entry.value));
         let all = read.into_iter().chain(held).chain(entries);
         all.filter_map(|(key, value)| Some((op.node.as_ref()?, key, value, op.end_ns())))

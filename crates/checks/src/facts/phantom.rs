@@ -96,7 +96,7 @@ pub fn looks_like_default(value: &Value) -> bool {
 fn misplaced_values(facts: &Facts, key: KeyId, other: KeyId) -> usize {
     let finals = facts.history.final_snapshots();
     let differs = |op: &&Op| {
-        let held = |key| Some(&op.snapshot.as_ref()?.get(facts.key_name(key))?.value);
+        let held = |key| Some(&op.snapshot()?.get(facts.key_name(key))?.value);
         held(key).zip(held(other)).is_some_and(|(one, other)| one != other)
     };
     if finals.values().any(differs) {
@@ -119,7 +119,7 @@ fn equal_pairs(facts: &Facts, pair: [KeyId; 2]) -> usize {
     let finals = facts.history.final_snapshots();
     let is_equal = |pair: &[KeyId; 2]| {
         finals.values().all(|op| {
-            let [one, other] = pair.map(|key| Some(&op.snapshot.as_ref()?.get(facts.key_name(key))?.value));
+            let [one, other] = pair.map(|key| Some(&op.snapshot()?.get(facts.key_name(key))?.value));
             one.is_some() && one == other
         })
     };

@@ -4,10 +4,9 @@
 //! the write. Whether a node may have been deposed meanwhile shows in the roles and terms that it reported before and after.
 
 use std::collections::BTreeMap;
-use std::sync::Arc;
 
 use super::followers::names_another;
-use histories::history::{History, Op, Outcome, SentWrites};
+use histories::history::{History, Name, Op, Outcome, SentWrites};
 use loads::Load;
 
 /// What a node said of itself in an operation.
@@ -18,13 +17,11 @@ struct Standing {
     term: Option<u64>,
 }
 
-/// Gives such operations the outcome [`Outcome::Info`], and says so in a remark. Runs that were recorded without `opaque_errors`
-/// keep the rule by which they were judged.
+/// Gives such operations the outcome [`Outcome::Info`], and says so in a remark.
 pub fn note(history: &mut History, load: &Load) {
-    let opaque_errors = history.declared.opaque_errors;
-    let mut standings: BTreeMap<Arc<str>, Vec<Standing>> = BTreeMap::new();
+    let mut standings: BTreeMap<Name, Vec<Standing>> = BTreeMap::new();
     for op in &history.ops {
-        let says = op.claim.as_ref().filter(|claim| claim.role.is_some());
+        let says = op.claim().filter(|claim| claim.role.is_some());
         if let (Some(claim), Some(node), true) = (says, &op.node, op.is_ok()) {
             let standing = Standing {
                 asked_ns: op.invoked_ns,
@@ -32,30 +29,26 @@ pub fn note(history: &mut History, load: &Load) {
                 leads: claim.leads(),
                 term: claim.term,
             };
-            standings.entry(Arc::clone(node)).or_default().push(standing);
+            standings.entry(*node).or_default().push(standing);
         }
     }
     standings.values_mut().for_each(|said| said.sort_unstable_by_key(|it| (it.answered_ns, it.leads)));
     let is_in_doubt = |op: &Op| {
         let said = op.node.as_ref().and_then(|node| standings.get(node)).map_or(&[][..], Vec::as_slice);
         let (earlier, later) = said.split_at(said.partition_point(|it| it.answered_ns <= op.invoked_ns));
-        let (before, after) = (earlier.last(), later.iter().find(|it| Some(it.asked_ns) >= op.returned_ns));
+        let (before, after) = (earlier.last(), later.iter().find(|it| Some(it.asked_ns) >= op.returned_ns()));
         // A follower may have led in between, unless its term is known to be the same.
         let is_steady = before.zip(after).is_some_and(|(before, after)| {
             (before.leads, before.term) == (after.leads, after.term)
                 && (before.leads || before.term.is_some())
         });
-        let may_be_deposed = if opaque_errors {
-            (!said.is_empty() || names_another(op)) && !is_steady
-        } else {
-            speaks_of_leader(op)
-        };
         // A rule for referrals also fits a leader that names itself when it has not committed a write in time.
-        let names_itself =
-            op.claim.as_ref().is_some_and(|claim| claim.leader.is_some() && claim.leader == op.node);
-        if opaque_errors && names_itself && said.is_empty() && !load.spec(&op.f).may_fail {
-            return true;
-        }
+        let names_itself = op.claim().is_some_and(|claim| claim.leader.is_some() && claim.leader == op.node);
+        let may_be_deposed = match &history.leader_refusals {
+            Some(known) => known.contains(&op.index),
+            None if names_itself && said.is_empty() && !load.spec(&op.f).may_fail => return true,
+            None => (!said.is_empty() || names_another(op)) && !is_steady,
+        };
         may_be_deposed && (before.is_some_and(|it| it.leads) || was_sent_on(history.sent.as_ref(), load, op))
     };
     let mut changed = 0;
@@ -73,17 +66,9 @@ pub fn note(history: &mut History, load: &Load) {
     }
 }
 
-/// The rule of older runs: whether the node refused because it does not lead, and did not say that nothing was done.
-fn speaks_of_leader(op: &Op) -> bool {
-    let Some(error) = &op.error else { return false };
-    let error = error.to_lowercase();
-    let has = |words: &[&str]| words.iter().any(|word| error.contains(word));
-    has(&["leader", "primary", "master"]) && !has(&["nothing was", "was not "])
-}
-
 /// Whether a node sent the value to another before the refusal arrived.
 fn was_sent_on(sent: Option<&SentWrites>, load: &Load, op: &Op) -> bool {
-    let during = op.invoked_ns..=op.returned_ns.unwrap_or(u64::MAX);
+    let during = op.invoked_ns..=op.returned_ns().unwrap_or(u64::MAX);
     let sent = sent.zip(load.spec(&op.f).written(&op.value)).map_or(&[][..], |(sent, value)| sent.of(&value));
     sent.iter().any(|sent| during.contains(&sent.time))
 }

@@ -6,10 +6,9 @@
 //! timestamp are **incomparable**, and no check may conclude anything from their order.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::Arc;
 
 use histories::history::hash::FastMap;
-use histories::history::{History, Number, Op, Tie, Version};
+use histories::history::{ByName, History, Name, Number, Op, Tie, Version};
 
 /// Minimum number of keys with a decided tie that shows a rule. Nodes that keep what came first, or last, do not agree on
 /// the smaller origin so often.
@@ -57,8 +56,8 @@ impl Stamp {
 /// All origins of a history, in the order in which they win ties.
 pub struct Origins {
     /// Ascending: the last one wins. The name of rank `r` is `names[r - 1]`.
-    names: Vec<Arc<str>>,
-    ranks: FastMap<Arc<str>, u32>,
+    names: Vec<Name>,
+    ranks: ByName<u32>,
     /// Whether this order decides ties.
     decide: bool,
 }
@@ -66,24 +65,17 @@ pub struct Origins {
 impl Origins {
     /// The nodes of the contract and all other origins that versions name.
     pub fn new(history: &History) -> Self {
-        let mut names: BTreeSet<Arc<str>> =
-            history.contract.nodes.iter().map(|node| node.as_str().into()).collect();
-        let mut shows_origin = false;
-        let mut add = |name: &Arc<str>| {
-            if !names.contains(name) {
-                names.insert(name.clone());
-            }
-        };
+        let (mut names, mut known, mut shows_origin) = (Vec::new(), ByName::default(), false);
+        let mut add = |name: Name| *known.get_or_insert_with(name, || names.push(name));
+        history.contract.nodes.iter().for_each(|node| add(Name::new(node)));
         for op in &history.ops {
-            op.node.iter().for_each(&mut add);
-            let held = op.snapshot.iter().flat_map(|snapshot| snapshot.values());
-            for version in op.version.iter().chain(held.filter_map(|held| held.version.as_ref())) {
-                shows_origin |= !version.origin.is_empty();
-                add(&version.origin);
+            op.node.into_iter().for_each(&mut add);
+            for version in op.versions() {
+                shows_origin |= version.origin != Name::EMPTY;
+                add(version.origin);
             }
         }
-        names.remove("");
-        let as_text = names.into_iter().collect();
+        let as_text = histories::sorted(names.into_iter().filter(|name| *name != Name::EMPTY));
         // A store whose versions have no origin needs another rule, whatever the workload says.
         match history.contract.tie.filter(|_| shows_origin) {
             None => Origins::ranked(as_text, false),
@@ -93,18 +85,18 @@ impl Origins {
 
     /// Names that are all numbers may be compared as numbers or as text: 10 is greater than 9, "10" is less. What the
     /// nodes hold in the end tells which it is; if it does not, ties stay undecided.
-    fn declared(history: &History, tie: Tie, as_text: Vec<Arc<str>>) -> Self {
-        let ranked = |mut names: Vec<Arc<str>>| {
+    fn declared(history: &History, tie: Tie, as_text: Vec<Name>) -> Self {
+        let ranked = |mut names: Vec<Name>| {
             if tie == Tie::Lower {
                 names.reverse();
             }
             Origins::ranked(names, true)
         };
         // Names of other origins, such as ports, need not be comparable with those of the nodes.
-        let number = |name: &Arc<str>| name.parse::<i128>().ok();
+        let number = |name: &Name| name.parse::<i128>().ok();
         let mut as_numbers = as_text.clone();
         as_numbers.sort_by_key(number);
-        let numbers = |names: &[Arc<str>]| -> Vec<Arc<str>> {
+        let numbers = |names: &[Name]| -> Vec<Name> {
             names.iter().filter(|name| number(name).is_some()).cloned().collect()
         };
         if numbers(&as_text) == numbers(&as_numbers) {
@@ -120,13 +112,16 @@ impl Origins {
         }
     }
 
-    fn ranked(names: Vec<Arc<str>>, decide: bool) -> Self {
-        let ranks = names.iter().cloned().zip(1..).collect();
+    fn ranked(names: Vec<Name>, decide: bool) -> Self {
+        let mut ranks = ByName::default();
+        for (name, rank) in names.iter().zip(1..) {
+            ranks.get_or_insert_with(*name, || rank);
+        }
         Origins { names, ranks, decide }
     }
 
     /// The rank of `origin`; 0 if it is empty.
-    pub fn rank(&self, origin: &str) -> u32 {
+    pub fn rank(&self, origin: Name) -> u32 {
         self.ranks.get(origin).copied().unwrap_or(0)
     }
 
@@ -136,8 +131,8 @@ impl Origins {
         place.and_then(|place| self.names.get(place)).map_or("", |name| name)
     }
 
-    pub fn stamp(&self, version: &Version) -> Stamp {
-        Stamp { ts: version.ts, origin: self.rank(&version.origin), decides: self.decide }
+    pub fn stamp(&self, version: Version) -> Stamp {
+        Stamp { ts: version.ts, origin: self.rank(version.origin), decides: self.decide }
     }
 
     /// `ts 9 of B`; `ts 9` if the origin is unknown.
@@ -159,26 +154,26 @@ impl Origins {
 }
 
 /// For each key whose final timestamp at some node was assigned by several origins: those origins, and the ones kept.
-struct FinalTies<'h>(BTreeMap<&'h str, [BTreeSet<&'h str>; 2]>);
+struct FinalTies(BTreeMap<Name, [BTreeSet<Name>; 2]>);
 
-impl<'h> FinalTies<'h> {
-    fn new(history: &'h History) -> Self {
+impl FinalTies {
+    fn new(history: &History) -> Self {
         let finals = history.final_snapshots();
-        let held: Vec<(&str, &Version)> = finals.values().flat_map(|op| versions(op)).collect();
-        let mut origins: FastMap<(&str, Number), BTreeSet<&str>> =
-            held.iter().map(|(key, version)| ((*key, version.ts), BTreeSet::new())).collect();
+        let held: Vec<(Name, Version)> = finals.values().flat_map(|op| versions(op)).collect();
+        let mut origins: FastMap<(u32, Number), BTreeSet<Name>> =
+            held.iter().map(|(key, version)| ((key.id(), version.ts), BTreeSet::new())).collect();
         for (key, version) in history.ops.iter().filter(|op| op.is_ok()).flat_map(versions) {
-            if let Some(known) = origins.get_mut(&(key, version.ts)) {
-                known.insert(&version.origin);
+            if let Some(known) = origins.get_mut(&(key.id(), version.ts)) {
+                known.insert(version.origin);
             }
         }
-        let mut ties: BTreeMap<&str, [BTreeSet<&str>; 2]> = BTreeMap::new();
+        let mut ties: BTreeMap<Name, [BTreeSet<Name>; 2]> = BTreeMap::new();
         for (key, version) in held {
-            let tied = &origins[&(key, version.ts)];
+            let tied = &origins[&(key.id(), version.ts)];
             if tied.len() > 1 {
                 let [all, kept] = ties.entry(key).or_default();
                 all.extend(tied);
-                kept.insert(&version.origin);
+                kept.insert(version.origin);
             }
         }
         FinalTies(ties)
@@ -187,19 +182,17 @@ impl<'h> FinalTies<'h> {
     /// Number of keys for which all nodes hold the version that `pick` selects from the ascending ranks.
     fn won_by(&self, pick: impl Fn(&BTreeSet<u32>) -> Option<&u32>, order: &Origins) -> usize {
         let ranks =
-            |names: &BTreeSet<&str>| names.iter().map(|name| order.rank(name)).collect::<BTreeSet<_>>();
+            |names: &BTreeSet<Name>| names.iter().map(|name| order.rank(*name)).collect::<BTreeSet<_>>();
         let fits =
-            |[all, kept]: &&[BTreeSet<&str>; 2]| kept.len() == 1 && ranks(kept).first() == pick(&ranks(all));
+            |[all, kept]: &&[BTreeSet<Name>; 2]| kept.len() == 1 && ranks(kept).first() == pick(&ranks(all));
         self.0.values().filter(fits).count()
     }
 }
 
 /// The versions with an origin that an operation showed, with their keys.
-fn versions(op: &Op) -> impl Iterator<Item = (&str, &Version)> {
-    let held = op.snapshot.iter().flat_map(|held| held.iter());
-    let held = held.filter_map(|(key, held)| Some((&**key, held.version.as_ref()?)));
-    let own = op.key.as_deref().zip(op.version.as_ref());
-    own.into_iter().chain(held).filter(|(_, version)| !version.origin.is_empty())
+fn versions(op: &Op) -> impl Iterator<Item = (Name, Version)> {
+    let held = op.snapshot().into_iter().flatten().filter_map(|(key, held)| Some((*key, held.version?)));
+    op.key.zip(op.version()).into_iter().chain(held).filter(|(_, version)| version.origin != Name::EMPTY)
 }
 
 #[cfg(test)]
@@ -212,13 +205,13 @@ mod tests {
         let history = History { contract, ..History::default() };
         match tie {
             // As in a history whose answers show origins.
-            Some(tie) => Origins::declared(&history, tie, ["A", "B"].map(Arc::from).into()),
+            Some(tie) => Origins::declared(&history, tie, ["A", "B"].map(Name::new).into()),
             None => Origins::new(&history),
         }
     }
 
     fn of(origins: &Origins, ts: i64, origin: &str) -> Stamp {
-        origins.stamp(&Version { ts: Number::Int(ts), origin: origin.into() })
+        origins.stamp(Version { ts: Number::Int(ts), origin: origin.into() })
     }
 
     #[test]

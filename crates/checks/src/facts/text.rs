@@ -35,7 +35,7 @@ impl<'h> Facts<'h> {
     pub fn describe_write(&self, id: WriteId) -> String {
         let write: &Write = self.write(id);
         let stamp = write.stamp.map(|stamp| format!(" ({})", self.origins.show(stamp))).unwrap_or_default();
-        let end = match (write.op.outcome, write.op.returned_ns) {
+        let end = match (write.op.outcome, write.op.returned_ns()) {
             (Outcome::Ok, Some(ns)) => format!("acknowledged at {}", at(ns)),
             (Outcome::Fail, Some(ns)) => format!("refused at {}", at(ns)),
             _ => format!("asked at {}, outcome unknown", at(write.op.invoked_ns)),
@@ -60,7 +60,7 @@ impl<'h> Facts<'h> {
             _ => "a read",
         };
         if observation.is_nil() {
-            return match observation.op.snapshot {
+            return match observation.op.snapshot() {
                 Some(_) => format!("{node} held no {key} at {when}"),
                 None => format!(
                     "{node} answered that there is no {key} to {read} by process {} at {when}",
@@ -68,7 +68,7 @@ impl<'h> Facts<'h> {
                 ),
             };
         }
-        match observation.op.snapshot {
+        match observation.op.snapshot() {
             Some(_) => format!("{node} held {what} under {key} at {when}"),
             None => {
                 format!(
@@ -100,7 +100,7 @@ impl<'h> Facts<'h> {
     /// Labels of the faults in force between two witnesses.
     pub fn faults_between(&self, from: Witness, to: Witness) -> Vec<String> {
         let (from, to) = (self.op(from), self.op(to));
-        let until_ns = to.returned_ns.unwrap_or(to.invoked_ns).max(from.invoked_ns);
+        let until_ns = to.returned_ns().unwrap_or(to.invoked_ns).max(from.invoked_ns);
         self.history.faults_during(from.invoked_ns.min(to.invoked_ns), until_ns)
     }
 }

@@ -129,14 +129,14 @@ pub fn who_shows_versions(history: &History) -> &'static str {
     // [some lack a version, some have one]
     let (mut acks, mut reads) = ([false; 2], [false; 2]);
     for op in history.ops.iter().filter(|op| op.is_ok()) {
-        if let Some(held) = &op.snapshot {
+        if let Some(held) = op.snapshot() {
             for held in held.values().filter(|held| !held.value.is_nil()) {
                 reads[usize::from(held.version.is_some())] = true;
             }
         } else if op.writes() {
-            acks[usize::from(op.version.is_some())] = true;
+            acks[usize::from(op.version().is_some())] = true;
         } else if op.level().is_some() && !op.value.is_nil() {
-            reads[usize::from(op.version.is_some())] = true;
+            reads[usize::from(op.version().is_some())] = true;
         }
     }
     match (acks, reads) {

@@ -8,7 +8,7 @@ const ON_ITS_WAY_NS: u64 = 1_000_000_000;
 
 /// Whether an answer has `value` under `key`.
 pub fn shows(op: &Op, key: Option<&str>, value: &Value) -> bool {
-    match (&op.snapshot, key) {
+    match (op.snapshot(), key) {
         (Some(snapshot), Some(key)) => snapshot.get(key).is_some_and(|held| held.value == *value),
         _ if op.key.as_deref() != key => false,
         _ => {
@@ -28,12 +28,12 @@ pub fn gone_ns(history: &History, write: &Op) -> Option<u64> {
     };
     let later: FastSet<&Value> = history.ops.iter().filter(is_later).map(|op| &op.value).collect();
     let has_it = |op: &&Op| {
-        let held = op.snapshot.as_ref().zip(key).map(|(held, key)| held.get(key).map(|held| &held.value));
+        let held = op.snapshot().zip(key).map(|(held, key)| held.get(key).map(|held| &held.value));
         shows(op, key, &value) || later.contains(held.map_or(op.output(), |held| held.unwrap_or(&Value::Nil)))
     };
-    let reads_it = |op: &Op| op.key == write.key && (op.level().is_some() || op.entries.is_some());
-    let answers = || history.ops.iter().filter(|op| op.is_ok() && (op.snapshot.is_some() || reads_it(op)));
-    let had_ns = answers().filter(has_it).map(Op::end_ns).fold(write.returned_ns?, u64::max);
+    let reads_it = |op: &Op| op.key == write.key && (op.level().is_some() || op.entries().is_some());
+    let answers = || history.ops.iter().filter(|op| op.is_ok() && (op.snapshot().is_some() || reads_it(op)));
+    let had_ns = answers().filter(has_it).map(Op::end_ns).fold(write.returned_ns()?, u64::max);
     let mut without: FastMap<Option<&str>, &Op> = FastMap::default();
     for op in answers() {
         let known = without.entry(op.node.as_deref()).or_insert(op);

@@ -101,7 +101,7 @@ fn violation(
     // An operation that timed out shows nothing when it ends.
     let to_ns = all()
         .filter(|op| op.outcome != Outcome::Info)
-        .filter_map(|op| op.returned_ns)
+        .filter_map(|op| op.returned_ns())
         .max()
         .unwrap_or(from_ns);
     Violation {

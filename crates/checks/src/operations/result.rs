@@ -124,7 +124,7 @@ pub(crate) fn in_run(plain: &Registration, proof: &PlainViolation, calls: &Calls
     let (all, blamed) = (ops(&proof.ops), ops(&plain.blamed(proof, calls)));
     let from_ns = all.iter().map(|op| op.invoked_ns).min().unwrap_or(0);
     // The wrong answer completes the violation, although a write of the proof may return much later.
-    let to_ns = blamed.iter().filter_map(|op| op.returned_ns).max().unwrap_or(from_ns);
+    let to_ns = blamed.iter().filter_map(|op| op.returned_ns()).max().unwrap_or(from_ns);
     // What no node has any more was lost by the one that acknowledged it, not by the one that was read.
     let mut acked = all.iter().filter(|op| plain.lost_write == Some(proof.kind) && op.is_ok());
     let gone = acked.find_map(|op| Some((*op, gone_ns(history, op)?)));

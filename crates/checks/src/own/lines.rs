@@ -102,7 +102,7 @@ pub(super) fn place(calls: &Calls, index: u64) -> Option<usize> {
 
 /// The harness's own probes say nothing about data, but the snapshots that it has taken do.
 fn is_given(op: &Op) -> bool {
-    op.is_load() || op.snapshot.is_some()
+    op.is_load() || op.snapshot().is_some()
 }
 
 fn phase(history: &History, ns: u64) -> Option<Phase> {
@@ -110,11 +110,9 @@ fn phase(history: &History, ns: u64) -> Option<Phase> {
 }
 
 fn of_op<'h>(history: &History, op: &'h Op) -> Line<'h> {
-    let output = match (&op.snapshot, op.shown_entries()) {
+    let output = match (op.snapshot(), op.shown_entries()) {
         (Some(held), _) => held.iter().map(|(key, held)| (&**key, held.value.to_json())).collect(),
-        (None, []) if op.is_ok() && op.entries.as_ref().is_some_and(|log| log.is_empty()) => {
-            Json::Array(Vec::new())
-        }
+        (None, []) if op.is_ok() && op.entries().is_some_and(|log| log.is_empty()) => Json::Array(Vec::new()),
         (None, []) => op.output().to_json(),
         (None, log) => log.iter().map(|entry| entry.value.to_json()).collect(),
     };
@@ -128,10 +126,10 @@ fn of_op<'h>(history: &History, op: &'h Op) -> Line<'h> {
         output,
         outcome: op.outcome,
         invoked_ns: op.invoked_ns,
-        returned_ns: op.returned_ns.filter(|_| op.outcome != Outcome::Info),
+        returned_ns: op.returned_ns().filter(|_| op.outcome != Outcome::Info),
         phase: phase(history, op.invoked_ns),
-        version: op.version.as_ref().map(Version::to_json),
-        error: op.error.as_deref(),
+        version: op.version().map(Version::to_json),
+        error: op.error(),
     }
 }
 

@@ -84,7 +84,7 @@ fn in_run(history: &History, kind: &'static str, indices: &[u64], story: String)
     let deliveries = || indices.iter().filter_map(|index| history.delivery(*index));
     let keys = ops().map(|op| op.key.as_deref()).chain(deliveries().map(|delivery| delivery.key.as_deref()));
     let nodes = ops().filter_map(|op| op.node.as_deref()).chain(deliveries().map(|delivery| &*delivery.node));
-    let times = ops().flat_map(|op| [op.invoked_ns, op.returned_ns.unwrap_or(op.invoked_ns)]);
+    let times = ops().flat_map(|op| [op.invoked_ns, op.returned_ns().unwrap_or(op.invoked_ns)]);
     let times: Vec<u64> = histories::sorted(times.chain(deliveries().map(|delivery| delivery.time_ns)));
     Violation {
         key: only(keys.flatten()).map(str::to_owned),

@@ -1,7 +1,6 @@
 //! What the record of a run says about each premise.
 
 use std::cell::OnceCell;
-use std::sync::Arc;
 
 use crate::facts::reach::windows::is_up;
 use crate::facts::waits::had_cpu;
@@ -52,7 +51,7 @@ impl<'r, 'h> Record<'r, 'h> {
                 .then(|| but("the machine was too busy to blame the nodes for that; run it again when less else runs")),
             Premise::Understood(index) => {
                 let op = history.op(index).filter(|_| history.not_understood.contains_key(&index))?;
-                let (error, tracer) = (op.error.as_deref().unwrap_or_default(), run.setup.tracer());
+                let (error, tracer) = (op.error().unwrap_or_default(), run.setup.tracer());
                 Some(format!("the answer to a `{}` was not understood ({error}); {tracer} shows it", op.f))
             }
             Premise::NodesRan => (!run.backend.has(Capability::Processes)).then(|| {
@@ -137,7 +136,7 @@ fn hindrance<'h>(history: &'h History, mut others: impl Iterator<Item = &'h str>
 /// hit other nodes than its own, and long after it has returned. `None`: there was no command.
 fn with_restarts(history: &History) -> Option<History> {
     let ended_ns = history.faults.iter().map(|fault| fault.began_ns).min()?;
-    let last_ns = history.ops.iter().map(|op| op.returned_ns.unwrap_or(op.invoked_ns)).max()?;
+    let last_ns = history.ops.iter().map(|op| op.returned_ns().unwrap_or(op.invoked_ns)).max()?;
     let started_ns = history.phase_began_ns(Phase::Settle).unwrap_or(last_ns).max(ended_ns);
     let killed = Life {
         ready_ns: Some(0),
@@ -147,6 +146,6 @@ fn with_restarts(history: &History) -> Option<History> {
         ..Life::default()
     };
     let lives = vec![killed, Life { started_ns, ready_ns: Some(started_ns), ..Life::default() }];
-    let lives = history.contract.nodes.iter().map(|node| (Arc::from(node.as_str()), lives.clone())).collect();
+    let lives = history.contract.nodes.iter().map(|node| (node.as_str().into(), lives.clone())).collect();
     Some(History { lives, ..history.clone() })
 }

@@ -13,8 +13,9 @@ impl Missing {
     /// `check`: `None` for a program of the user.
     pub(super) fn of(run: &Run, violation: &Violation, check: Option<&Check>) -> Self {
         let all = || ops(run.history, violation);
-        let last =
-            all().max_by_key(|op| op.returned_ns.filter(|_| op.outcome != Outcome::Info)).map(|op| op.index);
+        let last = all()
+            .max_by_key(|op| op.returned_ns().filter(|_| op.outcome != Outcome::Info))
+            .map(|op| op.index);
         let earlier = || all().filter(|op| Some(op.index) != last);
         let spec = |op: &Op| loads::spec_in(run.load, &op.f);
         // The proof of a wrong sum is all additions, of which it names none.
@@ -58,7 +59,7 @@ impl Missing {
         violation: &Violation,
     ) -> Option<&'r Loss<'h>> {
         let [last, write] = [self.last, self.write].map(|index| run.history.op(index?));
-        let (copies, end_ns) = (run.copies(), last.and_then(|last| last.returned_ns).unwrap_or(u64::MAX));
+        let (copies, end_ns) = (run.copies(), last.and_then(|last| last.returned_ns()).unwrap_or(u64::MAX));
         let counts = |loss: &&Loss| match loss.how {
             How::Ended => !self.ignores_kills,
             // A node that refuses to run with such files is no more than killed.
@@ -102,8 +103,7 @@ impl Missing {
             };
             let mut has_changed = false;
             for op in ops.iter_mut().filter(is_void) {
-                (op.value, op.entries, op.outcome, has_changed) =
-                    (op.input().clone(), None, Outcome::Info, true);
+                (*op, has_changed) = (op.in_doubt(), true);
             }
             if has_changed {
                 return true;

@@ -28,7 +28,7 @@ impl Check {
     /// for what its peers know.
     pub fn is_timeless(&self, run: &Run, violation: &Violation) -> bool {
         let history = run.history;
-        let end_ns = ops(history, violation).filter_map(|op| op.returned_ns).max().unwrap_or(u64::MAX);
+        let end_ns = ops(history, violation).filter_map(|op| op.returned_ns()).max().unwrap_or(u64::MAX);
         let has_restarts = || history.lives.keys().any(|node| history.restarted_between(node, 0, end_ns));
         let is_listed = run.history.declared.checkers.iter().all(|own| own.name != self.name)
             && TIMELESS.split_whitespace().any(|kind| kind == violation.kind);

@@ -124,7 +124,7 @@ impl<'h> Duty<'h> {
         let mut warm: FastMap<_, (u64, u64)> = FastMap::default();
         let is_owed = |op: &&'h Op| {
             let holds = |to_ns| self.holds(op.node.as_deref(), op.invoked_ns, to_ns);
-            let Some(since_ns) = op.returned_ns.and_then(holds) else { return false };
+            let Some(since_ns) = op.returned_ns().and_then(holds) else { return false };
             let first = warm.entry((op.node.as_deref(), &*op.f)).or_insert((since_ns, u64::MAX));
             *first = (since_ns, if first.0 == since_ns { first.1.min(op.end_ns()) } else { op.end_ns() });
             op.is_ok() || first.1.min(since_ns.saturating_add(self.warm_up_ns)) <= op.invoked_ns

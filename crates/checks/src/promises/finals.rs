@@ -1,26 +1,25 @@
 //! The service after the heal: the final operations, and the probes.
 
 use std::collections::BTreeMap;
-use std::sync::Arc;
 
 use super::{may_end_so, performed};
 use crate::Run;
 use histories::history::hash::FastSet;
 use histories::history::machine::Seen;
 use histories::history::promises::Servers;
-use histories::history::{Op, Outcome, Phase};
+use histories::history::{Name, Op, Outcome, Phase};
 use loads::Effect;
 
 /// For each node that has to serve, or as `None` for the cluster: its last answer, or the last operation that it did not serve.
 pub type Finals<'h> = BTreeMap<Option<&'h str>, Result<&'h Op, &'h Op>>;
 
 /// The keys that `op` is about, also in the steps of a transaction. `None` stands for all that a node holds.
-pub fn keys(run: &Run, op: &Op, only_changed: bool) -> Vec<Option<Arc<str>>> {
+pub fn keys(run: &Run, op: &Op, only_changed: bool) -> Vec<Option<Name>> {
     let steps = run.load.spec(&op.f).steps(op.input());
     if steps.is_empty() && (!only_changed || run.load.is_change(op)) {
-        return vec![op.key.clone()];
+        return vec![op.key];
     }
-    steps.into_iter().filter(|it| it.writes() || !only_changed).map(|it| Some(it.key)).collect()
+    steps.into_iter().filter(|it| it.writes() || !only_changed).map(|it| Some(Name::new(&it.key))).collect()
 }
 
 pub fn of<'h>(run: &Run<'h>) -> Finals<'h> {
@@ -28,7 +27,7 @@ pub fn of<'h>(run: &Run<'h>) -> Finals<'h> {
     let [settle_ns, done_ns] =
         [Phase::Settle, Phase::Done].map(|phase| history.phase_began_ns(phase).unwrap_or(u64::MAX));
     let late = history.ops[history.ops.partition_point(|op| op.invoked_ns < settle_ns)..].iter();
-    let late = late.filter(|op| op.invoked_ns < done_ns && op.returned_ns.is_some());
+    let late = late.filter(|op| op.invoked_ns < done_ns && op.returned_ns().is_some());
     let mut ops: Vec<&Op> = late.clone().filter(|op| op.is_load() || op.probed().is_some()).collect();
     if !ops.iter().any(|op| op.is_load()) {
         ops.extend(late.filter(|op| &*op.f == "snapshot"));

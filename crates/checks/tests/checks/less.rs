@@ -4,13 +4,12 @@
 
 use std::collections::BTreeMap;
 use std::path::Path;
-use std::sync::Arc;
 
 use checks::models::Model;
 use checks::plain::{CheckOptions, find};
 use checks::{CHECKS, CheckMode, CheckResult, DecodedHistory, Run, Verdict, judge};
 use histories::history::calls::Calls;
-use histories::history::{History, Op, Outcome, Version, reader};
+use histories::history::{History, Op, Version, reader};
 use histories::seed::Rng;
 
 use crate::sim::{lww, quorum};
@@ -27,14 +26,11 @@ pub struct Hiding {
 
 fn versions(history: &mut History, change: fn(&Op, &mut Option<Version>)) {
     for op in &mut history.ops {
-        let mut version = op.version.take();
-        change(op, &mut version);
-        if let Some(held) = &op.snapshot {
-            let mut held = (**held).clone();
-            held.values_mut().for_each(|held| change(op, &mut held.version));
-            op.snapshot = Some(Arc::new(held));
-        }
-        op.version = version;
+        let before = op.clone();
+        op.change_versions(|_, mut version| {
+            change(&before, &mut version);
+            version
+        });
     }
 }
 
@@ -84,7 +80,7 @@ const HIDINGS: &[Hiding] = &[
         whole: false,
         hide: |history, _| {
             versions(history, |op, version| {
-                if op.snapshot.is_some() {
+                if op.snapshot().is_some() {
                     *version = None;
                 }
             });
@@ -94,14 +90,18 @@ const HIDINGS: &[Hiding] = &[
         what: "terms",
         whole: true,
         hide: |history, _| {
-            history.ops.iter_mut().filter_map(|op| op.claim.as_mut()).for_each(|claim| claim.term = None);
+            history
+                .ops
+                .iter_mut()
+                .filter_map(|op| op.details_mut().claim.as_mut())
+                .for_each(|claim| claim.term = None);
         },
     },
     Hiding {
         what: "roles",
         whole: true,
         hide: |history, _| {
-            for claim in history.ops.iter_mut().filter_map(|op| op.claim.as_mut()) {
+            for claim in history.ops.iter_mut().filter_map(|op| op.details_mut().claim.as_mut()) {
                 (claim.role, claim.leader) = (None, None);
             }
         },
@@ -112,7 +112,7 @@ const HIDINGS: &[Hiding] = &[
         hide: |history, _| {
             for op in &mut history.ops {
                 // Without this claim the answer would promise more.
-                op.claim = op.claim.take().filter(|claim| claim.achieved == Some(false));
+                op.details_mut().claim.take_if(|claim| claim.achieved != Some(false));
             }
         },
     },
@@ -135,8 +135,7 @@ const HIDINGS: &[Hiding] = &[
         hide: |history, rng| {
             for op in history.ops.iter_mut().filter(|op| &*op.f == "write" && op.is_ok()) {
                 if rng.below(8) == 0 {
-                    (op.outcome, op.returned_ns, op.end_index) = (Outcome::Info, None, None);
-                    (op.version, op.claim) = (None, None);
+                    *op = op.unanswered();
                 }
             }
         },
@@ -166,7 +165,7 @@ fn kinds(result: &CheckResult) -> impl Iterator<Item = &'static str> {
 fn versions_go_back(history: &History) -> bool {
     let writes = || history.ops.iter().filter(|op| op.writes() && op.is_ok());
     let is_above = |one: &Op, other: &Op| {
-        one.version.as_ref().zip(other.version.as_ref()).is_some_and(|(one, other)| one.ts > other.ts)
+        one.version().zip(other.version()).is_some_and(|(one, other)| one.ts > other.ts)
     };
     writes().any(|old| {
         writes().any(|new| old.key == new.key && old.end_ns() < new.invoked_ns && is_above(old, new))

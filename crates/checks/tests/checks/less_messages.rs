@@ -1,10 +1,9 @@
 //! The rule of `less.rs` for chats and logs: simulated ones, correct and with a bug.
 
 use std::collections::{BTreeMap, HashMap, HashSet};
-use std::sync::Arc;
 
 use checks::Verdict;
-use histories::history::{Entry, History, Op, Outcome, Phase, UnmatchedLine, Value};
+use histories::history::{Entry, History, Op, Phase, UnmatchedLine, Value};
 use histories::seed::Rng;
 
 use crate::less::{Hiding, contradictions};
@@ -18,7 +17,7 @@ const SOME_OUTCOMES: Hiding = Hiding {
     hide: |history, rng| {
         for op in history.ops.iter_mut().filter(|op| op.writes() && op.is_ok()) {
             if rng.below(8) == 0 {
-                (op.outcome, op.returned_ns, op.end_index) = (Outcome::Info, None, None);
+                *op = op.unanswered();
             }
         }
     },
@@ -32,8 +31,8 @@ const SOME_MESSAGES: Hiding = Hiding {
         let hidden: HashSet<Value> = sent.filter(|_| rng.below(4) == 0).cloned().collect();
         history.ops.retain(|op| !op.writes() || !hidden.contains(&op.value));
         history.deliveries.retain(|delivery| !hidden.contains(&delivery.entry.value));
-        for entries in history.ops.iter_mut().filter_map(|op| op.entries.as_mut()) {
-            Arc::make_mut(entries).retain(|entry| !hidden.contains(&entry.value));
+        for entries in history.ops.iter_mut().filter_map(Op::entries_mut) {
+            entries.retain(|entry| !hidden.contains(&entry.value));
         }
     },
 };
@@ -46,8 +45,8 @@ const THE_END: Hiding = Hiding {
         let last_ns = history.ops.iter().map(|op| op.invoked_ns).max().unwrap_or(0);
         let until_ns = rng.below(last_ns + 1);
         history.ops.retain(|op| op.invoked_ns <= until_ns);
-        for op in history.ops.iter_mut().filter(|op| op.returned_ns.is_some_and(|ns| ns > until_ns)) {
-            (op.outcome, op.returned_ns, op.end_index, op.entries) = (Outcome::Info, None, None, None);
+        for op in history.ops.iter_mut().filter(|op| op.returned_ns().is_some_and(|ns| ns > until_ns)) {
+            *op = op.unanswered();
         }
         history.deliveries.retain(|delivery| delivery.time_ns <= until_ns);
         history.unsubscribed.retain(|_, ended_ns| *ended_ns <= until_ns);
@@ -125,8 +124,8 @@ const OF_LOGS: &[Hiding] = &[
         what: "offsets",
         whole: false,
         hide: |history, _| {
-            for entries in history.ops.iter_mut().filter_map(|op| op.entries.as_mut()) {
-                Arc::make_mut(entries).iter_mut().for_each(|entry| entry.offset = None);
+            for entries in history.ops.iter_mut().filter_map(Op::entries_mut) {
+                entries.iter_mut().for_each(|entry| entry.offset = None);
             }
             history.deliveries.iter_mut().for_each(|delivery| delivery.entry.offset = None);
         },
@@ -169,9 +168,9 @@ const OF_LOGS: &[Hiding] = &[
         what: "older entries",
         whole: false,
         hide: |history, _| {
-            for entries in history.ops.iter_mut().filter_map(|op| op.entries.as_mut()) {
+            for entries in history.ops.iter_mut().filter_map(Op::entries_mut) {
                 let older = entries.len().saturating_sub(10);
-                Arc::make_mut(entries).drain(..older);
+                entries.drain(..older);
             }
         },
     },
@@ -259,8 +258,8 @@ fn less_information_contradicts_no_verdict_of_a_log(size: Size) {
                 let finals = rng.below(2) == 0;
                 let mut answers =
                     history.ops.iter_mut().filter(|op| &*op.f == "history" && is_final(op) == finals);
-                let answer = answers.nth(rng.below(9) as usize).and_then(|op| op.entries.as_mut());
-                let entries = answer.map(|entries| Arc::make_mut(entries).iter_mut().collect::<Vec<_>>());
+                let answer = answers.nth(rng.below(9) as usize).and_then(Op::entries_mut);
+                let entries = answer.map(|entries| entries.iter_mut().collect::<Vec<_>>());
                 damage(&mut entries.unwrap_or_default(), &mut rng);
             }
         }
@@ -275,8 +274,8 @@ fn number(history: &mut History) {
     let longest =
         history.ops.iter().map(Op::shown_entries).max_by_key(|entries| entries.len()).unwrap_or(&[]);
     let offsets: HashMap<Value, u64> = longest.iter().map(|entry| entry.value.clone()).zip(0..).collect();
-    for entries in history.ops.iter_mut().filter_map(|op| op.entries.as_mut()) {
-        let entries = Arc::make_mut(entries).iter_mut();
+    for entries in history.ops.iter_mut().filter_map(Op::entries_mut) {
+        let entries = entries.iter_mut();
         entries.for_each(|entry| entry.offset = offsets.get(&entry.value).copied());
     }
     for delivery in &mut history.deliveries {

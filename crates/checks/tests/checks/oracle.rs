@@ -116,16 +116,16 @@ impl<'h> Oracle<'h> {
         self.ops().find(|op| &*op.f == "write" && op.value == *value).filter(|_| !value.is_nil())
     }
 
-    fn version(&self, op: &'h Op) -> Option<&'h Version> {
-        let own = op.version.as_ref().filter(|_| !(&*op.f == "read" && op.value.is_nil()));
+    fn version(&self, op: &'h Op) -> Option<Version> {
+        let own = op.version().filter(|_| !(&*op.f == "read" && op.value.is_nil()));
         own.or_else(|| {
             let write = self.writer(&op.value)?;
             let told = || {
                 let shown =
-                    self.answered("read").find(|read| read.value == op.value && read.version.is_some());
-                shown.filter(|_| write.outcome != histories::history::Outcome::Fail)?.version.as_ref()
+                    self.answered("read").find(|read| read.value == op.value && read.version().is_some());
+                shown.filter(|_| write.outcome != histories::history::Outcome::Fail)?.version()
             };
-            write.version.as_ref().or_else(told)
+            write.version().or_else(told)
         })
     }
 
@@ -213,8 +213,8 @@ impl<'h> Oracle<'h> {
         let broken = |write: &&'h Op| {
             self.answered(after).any(|before| {
                 // A write has the version in its acknowledgement; reads may return another.
-                let first = if after == "read" { self.version(before) } else { before.version.as_ref() };
-                let versions = first.zip(write.version.as_ref());
+                let first = if after == "read" { self.version(before) } else { before.version() };
+                let versions = first.zip(write.version());
                 self.session(before, write)
                     && !before.value.is_nil()
                     && self.binds(before, write)

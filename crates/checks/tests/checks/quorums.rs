@@ -16,13 +16,13 @@ fn minimal(build: &Build, kind: &str) {
     let history = build.parse();
     let judge = |ops: &[u64]| {
         let mut history: History = history.clone();
-        history.ops.retain(|op| ops.contains(&op.index) || op.snapshot.is_some());
+        history.ops.retain(|op| ops.contains(&op.index) || op.snapshot().is_some());
         checks::find("quorum").unwrap().check(&history).violations
     };
     assert_eq!(judge(&violation.ops).len(), 1, "{violation:#?}");
     for gone in &violation.ops {
         let rest: Vec<u64> = violation.ops.iter().copied().filter(|op| op != gone).collect();
-        if history.ops.iter().any(|op| op.index == *gone && op.snapshot.is_some()) {
+        if history.ops.iter().any(|op| op.index == *gone && op.snapshot().is_some()) {
             continue;
         }
         assert!(judge(&rest).is_empty(), "without {gone}: {violation:#?}");

@@ -1,7 +1,6 @@
 //! Reading histories: pairing of events, truncated files, and errors.
 
 use std::path::Path;
-use std::sync::Arc;
 
 use histories::history::nemesis::Exit;
 use histories::history::{Durability, History, Outcome, Phase, Sessions, Tie, Value, reader};
@@ -45,7 +44,7 @@ fn all_events_are_read() {
     assert_eq!(history.asked["staleness"], "reported");
     assert_eq!(history.phases, [(Phase::Setup, 5), (Phase::Main, 8)]);
     let summary: Vec<_> =
-        history.ops.iter().map(|op| (op.index, op.end_index, op.outcome, op.value.clone())).collect();
+        history.ops.iter().map(|op| (op.index, op.end_index(), op.outcome, op.value.clone())).collect();
     assert_eq!(
         summary,
         [
@@ -57,17 +56,16 @@ fn all_events_are_read() {
         ]
     );
     let [write, read, timed_out, open, snapshot] = &history.ops[..] else { panic!("five operations") };
-    assert_eq!(write.version.as_ref().unwrap().to_string(), "ts 9 of B");
-    assert_eq!(read.version.as_ref().unwrap().to_string(), "ts 9.5");
-    assert_eq!((write.invoked_ns, write.returned_ns, open.returned_ns), (10, Some(12), None));
-    assert_eq!(timed_out.error.as_deref(), Some("timeout after 1s"));
-    let held = snapshot.snapshot.as_ref().unwrap();
+    assert_eq!(write.version().unwrap().to_string(), "ts 9 of B");
+    assert_eq!(read.version().unwrap().to_string(), "ts 9.5");
+    assert_eq!((write.invoked_ns, write.returned_ns(), open.returned_ns()), (10, Some(12), None));
+    assert_eq!(timed_out.error(), Some("timeout after 1s"));
+    let held = snapshot.snapshot().unwrap();
     assert_eq!((held["k1"].value.clone(), held["k2"].version.clone()), (Value::int(17), None));
-    // Names are interned.
-    assert!(Arc::ptr_eq(write.key.as_ref().unwrap(), read.key.as_ref().unwrap()));
-    let origin = &write.version.as_ref().unwrap().origin;
-    assert!(Arc::ptr_eq(origin, write.node.as_ref().unwrap()));
-    assert!(Arc::ptr_eq(origin, &held["k1"].version.as_ref().unwrap().origin));
+    assert_eq!(write.key, read.key);
+    let origin = write.version().unwrap().origin;
+    assert_eq!(Some(origin), write.node);
+    assert_eq!(origin, held["k1"].version.unwrap().origin);
     let lives = &history.lives["B"];
     assert_eq!(
         (lives[0].pid, lives[0].started_ns, lives[0].ready_ns, lives[0].ended_ns),
@@ -242,7 +240,7 @@ fn the_examples_in_the_documentation_are_read() {
 
     let outcomes: Vec<Outcome> = operations.ops.iter().map(|op| op.outcome).collect();
     assert_eq!(outcomes, [Outcome::Ok, Outcome::Fail, Outcome::Info]);
-    assert_eq!(listings.ops[0].snapshot.as_ref().unwrap().len(), 2);
+    assert_eq!(listings.ops[0].snapshot().unwrap().len(), 2);
     assert_eq!(listings.ops[1].shown_entries().len(), 1);
     assert_eq!(nodes.deliveries.len(), 1);
     assert_eq!((nodes.unsubscribed.len(), nodes.removals.len(), nodes.unread.len()), (1, 1, 1));

@@ -36,7 +36,7 @@ fn is_violation_in(is_new_run: bool, build: &Build, sent: &[u64]) -> bool {
         lost: false,
     };
     history.sent = Some(SentWrites::new(sent.iter().map(message), true));
-    history.declared.opaque_errors = is_new_run;
+    history.leader_refusals.take_if(|_| is_new_run);
     let checked = judge([("convergence", CheckMode::Required)], &Run::prepared(&mut history));
     checked[0].2.violations.iter().any(|violation| violation.kind == "failed-write-visible")
 }

@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use serde_json_borrow::Value as Json;
 
-use histories::history::model::Held;
+use histories::history::Held;
 use histories::history::reader::REFUSAL;
 use histories::history::recorder::{Answered, Completion};
 use histories::history::{Claim, Entry, Number, Outcome, Value, Version};

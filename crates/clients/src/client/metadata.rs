@@ -8,7 +8,7 @@ use serde_json_borrow::Value as Json;
 use super::answer::body::Body;
 use super::answer::place::Place;
 use super::answer::{Answer, number_of, text_of};
-use histories::history::{Claim, Number, Outcome};
+use histories::history::{Claim, Name, Number, Outcome};
 
 /// The longest accepted token, in bytes: it is part of every later request of its session.
 const MAX_TOKEN_BYTES: usize = 4096;
@@ -65,13 +65,13 @@ impl Metadata {
         Claim {
             achieved: body.find(&self.achieved).find_map(|found| bool_of(&found)),
             acks: body.find(&self.acks).find_map(|found| count_of(&found)),
-            role: text(&self.role).map(|role: Arc<str>| self.role(&role)),
+            role: text(&self.role).map(|role: Name| self.role(&role)),
             term: body.find(&self.term).find_map(|found| u64_of(&found)),
-            leader: text(&self.leader).filter(|leader: &Arc<str>| !leader.is_empty()),
+            leader: text(&self.leader).filter(|leader: &Name| !leader.is_empty()),
         }
     }
 
-    fn role(&self, name: &str) -> Arc<str> {
+    fn role(&self, name: &str) -> Name {
         let role = name.to_lowercase();
         match role.as_str() {
             word if self.leader_word.as_deref() == Some(word) => "leader".into(),

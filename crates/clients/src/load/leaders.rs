@@ -7,7 +7,7 @@ use std::time::Instant;
 use parking_lot::Mutex;
 
 use crate::client::Answer;
-use histories::history::Outcome;
+use histories::history::{Name, Outcome};
 
 /// Stands for no node in [`Leaders::believed`].
 const NOBODY: usize = usize::MAX;
@@ -19,7 +19,7 @@ const NOBODY: usize = usize::MAX;
 /// lead in a later term, or until its port refuses connections.
 #[derive(Debug)]
 pub struct Leaders {
-    nodes: Vec<Arc<str>>,
+    nodes: Vec<Name>,
     state: Mutex<KnownLeaders>,
     /// The result of [`Leaders::believed`], to be read without the lock.
     believed: AtomicUsize,
@@ -44,16 +44,16 @@ struct KnownLeaders {
 #[derive(Clone, Debug)]
 struct RoleClaim {
     at: Instant,
-    role: Option<Arc<str>>,
+    role: Option<Name>,
     term: Option<u64>,
     leads: bool,
-    leader: Option<Arc<str>>,
+    leader: Option<Name>,
 }
 
 impl Leaders {
     /// Without any claims yet. `are_asked`: the protocol can request a node's role.
     pub fn new<'a>(nodes: impl IntoIterator<Item = &'a Arc<str>>, are_asked: bool) -> Self {
-        let nodes: Vec<Arc<str>> = nodes.into_iter().cloned().collect();
+        let nodes: Vec<Name> = nodes.into_iter().map(|node| Name::new(node)).collect();
         let state = KnownLeaders {
             claims: vec![None; nodes.len()],
             unanswered: vec![None; nodes.len()],
@@ -76,8 +76,8 @@ impl Leaders {
     }
 
     /// The id of [`Leaders::leader`].
-    pub fn leader_id(&self) -> Option<Arc<str>> {
-        self.leader().map(|place| Arc::clone(&self.nodes[place]))
+    pub fn leader_id(&self) -> Option<Name> {
+        self.leader().map(|place| self.nodes[place])
     }
 
     /// The index of the node to send writes to: the leader, otherwise the node that was named last.
@@ -105,7 +105,7 @@ impl Leaders {
     }
 
     /// The role and term that each node last claimed.
-    pub fn claims(&self) -> Vec<(Option<Arc<str>>, Option<u64>)> {
+    pub fn claims(&self) -> Vec<(Option<Name>, Option<u64>)> {
         let claims = self.state.lock().claims.clone();
         claims.into_iter().map(|claim| claim.map_or((None, None), |claim| (claim.role, claim.term))).collect()
     }
@@ -113,7 +113,7 @@ impl Leaders {
     /// The last claim or error of each node, in words.
     pub fn describe(&self) -> Vec<String> {
         let state = self.state.lock();
-        let word = |(place, id): (usize, &Arc<str>)| match (&state.unanswered[place], &state.claims[place]) {
+        let word = |(place, id): (usize, &Name)| match (&state.unanswered[place], &state.claims[place]) {
             (Some(why), _) => format!("{id}: {why}"),
             (None, Some(claim)) => {
                 let role = claim.role.as_deref().unwrap_or("no role");
@@ -140,7 +140,7 @@ impl Leaders {
             if let (true, Some(claim)) = (ok, &answer.claim) {
                 state.claims[place] = Some(RoleClaim {
                     at: Instant::now(),
-                    role: claim.role.clone(),
+                    role: claim.role,
                     term: claim.term,
                     leads: claim.leads(),
                     leader: claim.leader.clone(),
@@ -169,11 +169,11 @@ impl Leaders {
     }
 
     /// The nodes whose last claim was to lead, the highest term first. Each shard has its own.
-    pub fn all_leading(&self) -> Vec<Arc<str>> {
+    pub fn all_leading(&self) -> Vec<Name> {
         let state = self.state.lock();
         let mut leading: Vec<_> = state.leading().collect();
         leading.sort_by_key(|(_, claim)| std::cmp::Reverse((claim.term, claim.at)));
-        leading.into_iter().map(|(place, _)| Arc::clone(&self.nodes[place])).collect()
+        leading.into_iter().map(|(place, _)| self.nodes[place]).collect()
     }
 
     fn change(&self, change: impl FnOnce(&mut KnownLeaders)) {

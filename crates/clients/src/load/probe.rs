@@ -9,7 +9,7 @@ use tokio::sync::SemaphorePermit;
 use super::Targets;
 use crate::client::fields::by_key;
 use crate::client::{Answer, Client, Request};
-use histories::history::model::Held;
+use histories::history::Held;
 use histories::history::recorder::RecordedRequest;
 use histories::history::{Outcome, Value, refused};
 use loads::Invoke;

@@ -84,6 +84,8 @@ pub(super) struct Session {
     end: Duration,
     stop: watch::Receiver<bool>,
     pub process: u64,
+    /// The difference to the number of its next process.
+    process_step: u64,
     /// Connections by node, opened when needed.
     clients: Vec<Option<Box<dyn Client>>>,
     /// The session's token, as returned by nodes.
@@ -111,6 +113,7 @@ impl Session {
             end: plan.duration(),
             stop,
             process: u64::from(client),
+            process_step: plan.concurrency(),
             clients: targets.list.iter().map(|_| None).collect(),
             token: None,
             back_off: None,
@@ -344,9 +347,17 @@ impl Session {
             .unwrap_or_else(|| self.targets.member_for(planned.node))
     }
 
+    /// Another client, which takes every other one of the process numbers that this one would have had.
+    pub fn split(&mut self) -> Self {
+        let process = self.process + self.process_step;
+        self.process_step *= 2;
+        let new = Self::new(self.client, &self.plan, &self.targets, self.clock.clone(), self.stop.clone());
+        Self { process, process_step: self.process_step, ..new }
+    }
+
     /// Continues as another process, with new connections.
     pub fn begin_anew(&mut self) {
-        self.process += self.plan.concurrency();
+        self.process += self.process_step;
         self.clients.iter_mut().for_each(|client| *client = None);
         self.token = None;
     }

@@ -165,7 +165,7 @@ impl Targets {
                 .claim
                 .get_or_insert_default()
                 .leader
-                .get_or_insert_with(|| Arc::clone(&self.list[leader].id));
+                .get_or_insert_with(|| self.list[leader].id.as_ref().into());
         }
     }
 
@@ -271,14 +271,17 @@ impl Targets {
         self.messages.clear();
         let mut keys = BTreeSet::new();
         for op in ops.iter().filter(|op| op.is_load()) {
-            let (spec, key) = (load.spec(&op.f), op.key.clone().unwrap_or_default());
+            let (spec, key) = (load.spec(&op.f), Arc::<str>::from(op.key.as_deref().unwrap_or_default()));
             spec.written(op.input()).iter().for_each(|value| self.written.note(op.key.as_deref(), value));
             if spec.effect == Effect::Adds && spec.has_key {
                 self.messages.publish(&key, op.input());
             }
             self.note_effect(spec, &key, op.input(), (op.outcome, op.output()));
             keys.extend(
-                op.key.iter().cloned().chain(spec.steps(op.input()).into_iter().map(|step| step.key)),
+                op.key
+                    .map(|_| key)
+                    .into_iter()
+                    .chain(spec.steps(op.input()).into_iter().map(|step| step.key)),
             );
         }
         *self.manual_keys.lock() = keys;

@@ -5,7 +5,7 @@ use std::path::Path;
 use std::process::Stdio;
 use std::sync::Arc;
 
-use histories::history::model::Held;
+use histories::history::Held;
 use histories::history::nemesis::{
     DatagramTotals, Edge, Event, Evidence, Exit, FaultChange, Link, LinkTotals, Links,
 };

@@ -8,8 +8,8 @@ use std::sync::Arc;
 
 use serde_json::Value as Json;
 
-use super::model::single_copy_name;
-use super::{History, Level, Life, Op, Outcome, Value};
+use super::single_copy_name;
+use super::{ByName, History, Level, Life, Op, Outcome, Value};
 use crate::history::hash::{FastMap, FastSet};
 
 /// The position of a missing completion.
@@ -272,30 +272,32 @@ impl Calls {
     fn of(history: &History, wanted: impl Fn(&Op) -> bool) -> Option<Calls> {
         let mut calls = Calls::new();
         calls.calls.reserve(history.ops.len());
-        for op in history.ops.iter().filter(|op| op.snapshot.is_none() && wanted(op)) {
-            let Some(f) = single_copy_name(&op.f) else { continue };
+        let (mut functions, mut keys) = (ByName::default(), ByName::default());
+        for op in history.ops.iter().filter(|op| op.snapshot().is_none() && wanted(op)) {
+            let named = || single_copy_name(op.f.as_str()).map(|f| (f, calls.function(f)));
+            let Some((f, f_id)) = *functions.get_or_insert_with(op.f, named) else { continue };
             let output = match (op.outcome, f) {
-                (Outcome::Fail, "cas") => output_of_failed_cas(op.error.as_deref()),
+                (Outcome::Fail, "cas") => output_of_failed_cas(op.error()),
                 _ => op.output().clone(),
             };
             let call = Call {
                 process: u32::try_from(op.process).ok()?,
-                key: op.key.as_ref().map_or(0, |key| calls.text_key(key)),
+                key: op.key.map_or(0, |key| *keys.get_or_insert_with(key, || calls.text_key(&key))),
                 input: calls.values.intern(op.input().clone()),
                 output: calls.values.intern(output),
                 invoke: position(op.index)?,
-                ret: match (op.outcome, op.end_index) {
+                ret: match (op.outcome, op.end_index()) {
                     (Outcome::Ok | Outcome::Fail, Some(end)) => position(end)?,
                     _ => OPEN,
                 },
-                f: calls.function(f),
+                f: f_id,
                 outcome: op.outcome,
             };
             calls.calls.push(call);
         }
         calls.keep_times(|_, call| {
             let op = history.op(u64::from(call.invoke))?;
-            Some([op.invoked_ns, op.returned_ns.unwrap_or(op.invoked_ns)].map(|ns| ns as i64))
+            Some([op.invoked_ns, op.returned_ns().unwrap_or(op.invoked_ns)].map(|ns| ns as i64))
         });
         Some(calls)
     }
@@ -327,7 +329,7 @@ impl Calls {
         let mut next = restarts.len() as u32;
         for (call, op) in with_operations(&mut self.calls, history) {
             let Some(op) = op else { continue };
-            let until_ns = op.returned_ns.unwrap_or(u64::MAX);
+            let until_ns = op.returned_ns().unwrap_or(u64::MAX);
             let over = restarts.iter().filter(|(_, started_ns)| *started_ns < op.invoked_ns).count() as u32;
             let begun = restarts.iter().filter(|(ended_ns, _)| *ended_ns <= until_ns).count() as u32;
             let session = match over == begun {
@@ -363,6 +365,16 @@ impl Calls {
             *slot += 1;
         }
         (order, starts)
+    }
+
+    /// The call as an operation without key and values, in a run whose events are `event_ns` apart.
+    pub fn operation(&self, call: &Call, event_ns: u64) -> Op {
+        let [invoke, ret] = [call.invoke, call.ret].map(u64::from);
+        let mut op = Op::invoked(invoke, invoke * event_ns, call.process.into(), self.name(call).into());
+        if call.ret != OPEN {
+            op.complete(ret, ret * event_ns, call.outcome);
+        }
+        op
     }
 
     /// A short description: `p3 read 17`, `p1 write 4 (outcome unknown)`.

@@ -7,6 +7,8 @@ use std::sync::Arc;
 
 use serde_json::Value as Json;
 
+use super::name::Name;
+
 /// A number: an integer if possible, else a float. Both are compared by value.
 ///
 /// Timestamps of nodes may be integers (Lamport clocks) or floats (`time.time()`).
@@ -234,6 +236,7 @@ impl Value {
     }
 
     /// Whether this is [`Value::Nil`].
+    #[inline]
     pub fn is_nil(&self) -> bool {
         matches!(self, Value::Nil)
     }
@@ -271,17 +274,17 @@ impl fmt::Display for Value {
 /// The version that a store gave a write: a Lamport timestamp and the node that accepted the write.
 ///
 /// Ordered by `ts`, then by `origin` (see [`Tie`](super::Tie) for stores that break ties the other way).
-#[derive(Clone, Debug, PartialEq, Eq, Hash, PartialOrd, Ord)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord)]
 pub struct Version {
     /// The timestamp.
     pub ts: Number,
     /// The node that assigned it; empty if the store does not say.
-    pub origin: Arc<str>,
+    pub origin: Name,
 }
 
 impl Version {
     /// `{"ts":9,"origin":"B"}`; without `origin` if it is empty.
-    pub fn to_json(&self) -> Json {
+    pub fn to_json(self) -> Json {
         let mut map = serde_json::Map::new();
         map.insert("ts".into(), self.ts.to_json());
         if !self.origin.is_empty() {
@@ -305,7 +308,7 @@ impl Version {
         }
         let text = text.trim();
         if let Some(ts) = Number::from_text(text) {
-            return Some(Version { ts, origin: Arc::default() });
+            return Some(Version { ts, origin: Name::EMPTY });
         }
         let end = text.find(|letter: char| !letter.is_ascii_digit() && letter != '.')?;
         let (ts, mut origin) = text.split_at(end);

@@ -1,12 +1,10 @@
 //! What explains the state of a node: restarts, faults, and messages that never came.
 
-use std::sync::Arc;
-
-use super::Value;
 use super::impact::Impact;
 use super::machine::Harm;
 use super::model::{Durability, Fault, History, Life, Phase};
 use super::sent::{MIN_RECOGNISED, SentWrites};
+use super::{Name, Value};
 
 impl History {
     /// What must survive. The declared durability excuses what is lost with killed nodes; where nodes only ended by
@@ -121,7 +119,7 @@ impl History {
     /// Descriptions of the faults that were active at some time in `[from_ns, to_ns]`, or after which a node was still
     /// starting.
     pub fn faults_during(&self, from_ns: u64, to_ns: u64) -> Vec<String> {
-        let is_starting = |fault: &Fault, node: &Arc<str>| {
+        let is_starting = |fault: &Fault, node: &Name| {
             let lives = self.lives.get(&**node).map_or(&[][..], |lives| lives);
             let next = lives.iter().skip(1).find(|life| life.started_ns > fault.began_ns);
             // A start also ends with a crash.

@@ -18,7 +18,9 @@ pub mod import;
 pub mod machine;
 mod members;
 pub mod model;
+mod name;
 pub mod nemesis;
+mod op;
 mod open;
 pub mod oversized;
 pub mod printed;
@@ -32,15 +34,18 @@ pub mod spelling;
 pub mod starved;
 pub mod suspended;
 pub(crate) mod syntax;
+pub mod table;
 pub mod transactions;
 
 pub use event::{Number, Value, Version};
 pub use impact::{Impact, Maintenance};
 pub use machine::Harm;
 pub use model::{
-    Claim, Contract, Delivery, Durability, Entry, Fault, History, Level, Life, Logged, MAX_UNREAD_FORMS, Op,
-    Outcome, Phase, Removal, Sessions, Spelling, Tie, UnmatchedLine,
+    Contract, Delivery, Durability, Fault, History, Life, Logged, MAX_UNREAD_FORMS, Phase, Removal, Sessions,
+    Spelling, Tie, UnmatchedLine,
 };
+pub use name::{ByName, Name};
+pub use op::{Body, Claim, Details, Entry, Held, Level, Op, Outcome, Snapshot, single_copy_name};
 pub use sent::SentWrites;
 
 /// The kind of load whose operations mean what its user says, whatever their names.

@@ -3,85 +3,21 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use serde::{Deserialize, Serialize};
-
 use super::assertion::Assertions;
 pub use super::contract::{Agreement, Contract, Durability, Phase, Sessions, Settled, Tie};
-use super::ending::{Ending, PROBE};
-use super::event::{Number, Value, Version};
+use super::ending::Ending;
+use super::event::Value;
 use super::impact::Impact;
 use super::machine::{Harm, MachineEvidence};
+use super::name::Name;
 use super::nemesis::{Declared, Evidence};
+use super::op::{Entry, Op};
 use super::promises::Promises;
-use super::routed::Goals;
 use super::sent::SentWrites;
 use super::suspended::Suspension;
 
 /// The most answers that were not understood of which a history keeps the text.
 pub const MAX_NOT_UNDERSTOOD: usize = 1000;
-
-/// The outcome of an operation.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, Serialize, Deserialize)]
-#[serde(rename_all = "lowercase")]
-pub enum Outcome {
-    /// It took effect.
-    Ok,
-    /// It certainly did not take effect.
-    Fail,
-    /// Unknown: it may take effect now, later or never. Also every operation without a completion.
-    Info,
-}
-
-crate::named!(Outcome { Ok = "ok", Fail = "fail", Info = "info" });
-
-/// One operation: an invocation and its completion, if there was one. [`Op::input`] is what was asked and [`Op::output`]
-/// what was answered.
-#[derive(Clone, Debug)]
-pub struct Op {
-    /// Index of the `invoke` event, which identifies the operation.
-    pub index: u64,
-    /// Index of the completing event.
-    pub end_index: Option<u64>,
-    /// The client process. It is a session, and ends after an unknown outcome.
-    pub process: u64,
-    /// The function: `read`, `write`, `snapshot` …
-    pub f: Arc<str>,
-    /// The key, if the operation has one.
-    pub key: Option<Arc<str>>,
-    /// The input if there is one, else the output: the value written or read ([`Value::Nil`]: no such key). For snapshots see
-    /// [`Op::snapshot`].
-    pub value: Value,
-    /// The node that received the request.
-    pub node: Option<Arc<str>>,
-    /// The version in the answer.
-    pub version: Option<Version>,
-    /// Nanoseconds since the run began.
-    pub invoked_ns: u64,
-    /// Nanoseconds since the run began; `None` if it was not completed.
-    pub returned_ns: Option<u64>,
-    /// How it ended.
-    pub outcome: Outcome,
-    /// The error, as a sentence.
-    pub error: Option<Arc<str>>,
-    /// For an `ok` snapshot: the keys and values of the node.
-    pub snapshot: Option<Arc<BTreeMap<Arc<str>, Held>>>,
-    /// What the answer says about the node and the quorum, whatever the outcome.
-    pub claim: Option<Box<Claim>>,
-    /// The output of an `ok` operation, where `value` cannot hold it: the entries of a `history` in the order of the answer,
-    /// or as a single entry the output of an operation that has an input too. A write has none, as it returns its input.
-    pub entries: Option<Arc<Vec<Entry>>>,
-}
-
-/// One entry of a log, or one delivered message.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Entry {
-    /// The message, which is unique within a run.
-    pub value: Value,
-    /// Its position in the log, if known.
-    pub offset: Option<u64>,
-    /// Its timestamp, in the system's own unit.
-    pub ts: Option<Number>,
-}
 
 /// A message that a node delivered to its user or to a subscriber.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -90,13 +26,13 @@ pub struct Delivery {
     pub index: u64,
     /// When the harness read it (ns since the run began), shortly after the delivery.
     pub time_ns: u64,
-    pub node: Arc<str>,
+    pub node: Name,
     /// The number of the node's process that delivered it, from 0.
     pub life: usize,
     /// The subscribing process; `None`: it was printed to the node's standard output.
     pub subscriber: Option<u64>,
     /// The topic, if there are topics.
-    pub key: Option<Arc<str>>,
+    pub key: Option<Name>,
     /// The message.
     pub entry: Entry,
 }
@@ -104,7 +40,7 @@ pub struct Delivery {
 /// A node reported that it was removed from its group.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Removal {
-    pub node: Arc<str>,
+    pub node: Name,
     /// The number of the node's process, from 0.
     pub life: usize,
     /// Index of the event. The node delivers later messages as a new member.
@@ -118,177 +54,13 @@ pub const MAX_UNREAD_FORMS: usize = 64;
 /// A line of a node that matches no pattern of the protocol.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct UnmatchedLine {
-    pub node: Arc<str>,
+    pub node: Name,
     /// The subscribing process; `None`: it was printed to the node's standard output.
     pub subscriber: Option<u64>,
     /// The beginning of the line.
     pub line: Arc<str>,
     /// If the text before this byte is as before the messages of recognised deliveries: where a message would be.
     pub message_at: Option<usize>,
-}
-
-/// Metadata of an answer. Missing fields are not in the answer, or not defined by the protocol.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(default)]
-pub struct Claim {
-    /// Whether the write quorum was met.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub achieved: Option<bool>,
-    /// The claimed number of replicas that hold the write, including the answering node.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub acks: Option<u64>,
-    /// The answering node's role: `leader`, `follower`, `candidate` …
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub role: Option<Arc<str>>,
-    /// For a write the term in which it was accepted, for a status the node's term.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub term: Option<u64>,
-    /// The id of the leader, according to the answering node.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub leader: Option<Arc<str>>,
-}
-
-impl Claim {
-    /// Whether it has no information.
-    pub fn is_empty(&self) -> bool {
-        *self == Claim::default()
-    }
-
-    /// Whether the node claims to be the leader.
-    pub fn leads(&self) -> bool {
-        self.role.as_deref() == Some("leader")
-    }
-}
-
-/// The consistency level of a read. Each level is a separate operation with its own guarantee.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord)]
-pub enum Level {
-    /// `read`: the guarantee depends on the check.
-    Plain,
-    /// `strong-read`: returns the newest acknowledged write.
-    Strong,
-    /// `session-read`: returns the session's own writes or newer ones, at any node.
-    Session,
-    /// `eventual-read`: returns some write, eventually the last one.
-    Eventual,
-}
-
-crate::named!(Level {
-    Plain = "read",
-    Strong = "strong-read",
-    Session = "session-read",
-    Eventual = "eventual-read",
-});
-
-/// The name of the operation `f` for a system with a single copy of the data. `None` for operations that do not
-/// behave like that: reads at weaker levels, and operations of the harness itself.
-pub fn single_copy_name(f: &str) -> Option<&str> {
-    match f {
-        "strong-read" => Some("read"),
-        "session-read" | "eventual-read" | "snapshot" | "status" | "subscribe" => None,
-        _ if f.starts_with(PROBE) => None,
-        _ => Some(f),
-    }
-}
-
-/// Whether the output of `f` is its input, whatever the node answers.
-pub(super) fn returns_input(f: &str) -> bool {
-    matches!(f, "write" | "broadcast" | "publish")
-}
-
-impl Op {
-    /// The value of the invocation; [`Value::Nil`] if it has none.
-    pub fn input(&self) -> &Value {
-        let value_is_output = self.is_ok() && self.entries.is_none() && !returns_input(&self.f);
-        if value_is_output { &Value::Nil } else { &self.value }
-    }
-
-    /// The value of the `ok` completion; [`Value::Nil`] for other outcomes.
-    pub fn output(&self) -> &Value {
-        match self.entries.as_deref().map(Vec::as_slice) {
-            _ if !self.is_ok() => &Value::Nil,
-            Some([output]) if !self.value.is_nil() || returns_input(&self.f) => &output.value,
-            _ => &self.value,
-        }
-    }
-
-    /// Completes an operation, whose `value` is still that of its invocation, as `ok` with `output`.
-    pub fn succeed(&mut self, output: Value) {
-        self.outcome = Outcome::Ok;
-        if returns_input(&self.f) {
-            return;
-        }
-        // Some tools put a placeholder into the invocation of a read.
-        match self.value.is_nil() || self.level().is_some() {
-            true => self.value = output,
-            false => self.entries = Some(Arc::new(vec![Entry { value: output, offset: None, ts: None }])),
-        }
-    }
-
-    /// The same in a custom load, where no name says anything about the output.
-    pub(super) fn succeed_as_given(&mut self, output: Value) {
-        self.outcome = Outcome::Ok;
-        match self.value.is_nil() && !returns_input(&self.f) {
-            true => self.value = output,
-            false => self.entries = Some(Arc::new(vec![Entry { value: output, offset: None, ts: None }])),
-        }
-    }
-
-    /// The entries that an `ok` `history` showed, in its order; otherwise none.
-    pub fn shown_entries(&self) -> &[Entry] {
-        self.entries
-            .as_ref()
-            .filter(|_| self.value.is_nil() && !returns_input(&self.f))
-            .map_or(&[], |entries| entries)
-    }
-
-    /// Its consistency level; `None` if it is not a read.
-    #[inline]
-    pub fn level(&self) -> Option<Level> {
-        Level::from_name(&self.f)
-    }
-
-    /// Whether it is part of the load. The harness's own operations and the retries of subscribers must not count for
-    /// the availability of the service.
-    pub fn is_load(&self) -> bool {
-        !matches!(&*self.f, "snapshot" | "status" | "subscribe") && self.probed().is_none()
-    }
-
-    /// If it is a [probe](PROBE): the operation of the load that it performs.
-    pub fn probed(&self) -> Option<&str> {
-        self.f.strip_prefix(PROBE)
-    }
-
-    /// Whether it writes a register or sends a message.
-    pub fn writes(&self) -> bool {
-        returns_input(&self.f)
-    }
-
-    /// Whether it [writes](Op::writes) or deletes.
-    pub fn changes(&self) -> bool {
-        self.writes() || &*self.f == "delete"
-    }
-
-    /// Whether it certainly took effect.
-    pub fn is_ok(&self) -> bool {
-        self.outcome == Outcome::Ok
-    }
-
-    /// The return time of an `ok` operation, else `u64::MAX`: it may take effect at any later time.
-    pub fn end_ns(&self) -> u64 {
-        match (self.outcome, self.returned_ns) {
-            (Outcome::Ok, Some(returned_ns)) => returned_ns,
-            _ => u64::MAX,
-        }
-    }
-}
-
-/// The value of one key in a node's snapshot.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Held {
-    pub value: Value,
-    /// The version, if the node returns one.
-    pub version: Option<Version>,
 }
 
 /// One process of a node. A node that was killed and restarted has two.
@@ -320,9 +92,9 @@ pub struct Fault {
     /// Its number within the run.
     pub id: u64,
     /// `kill`, `pause`, `partition` …
-    pub f: Arc<str>,
+    pub f: Name,
     /// The affected nodes.
-    pub target: Vec<Arc<str>>,
+    pub target: Vec<Name>,
     /// A short description: "kill B", "partition A | B C".
     pub label: String,
     /// When it began (ns since the run began).
@@ -381,7 +153,7 @@ impl Fault {
 /// An error that a node printed: a stack trace or a panic.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Logged {
-    pub node: Arc<str>,
+    pub node: Name,
     /// When it was printed, in ns.
     pub at_ns: u64,
     pub text: String,
@@ -393,7 +165,7 @@ pub struct Logged {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Starved {
     /// The node. `None`: the harness, which also delays all messages between nodes.
-    pub node: Option<Arc<str>>,
+    pub node: Option<Name>,
     /// Start and end of the period, in ns.
     pub watched_ns: (u64, u64),
     /// How long it waited in the period, in ns.
@@ -414,7 +186,7 @@ pub struct Spelling {
 }
 
 /// Keys, each with the answer to its read.
-pub type RefusedKeys = BTreeMap<Arc<str>, Arc<str>>;
+pub type RefusedKeys = BTreeMap<Name, Arc<str>>;
 
 /// The whole record of a run: its operations, and all that the harness was told and has observed.
 #[derive(Clone, Debug, Default)]
@@ -430,11 +202,11 @@ pub struct History {
     /// A sample of the lines that match no pattern of the protocol.
     pub unread: Vec<UnmatchedLine>,
     /// The node that was asked first, by operation, if another one answered.
-    pub asked_first: BTreeMap<u64, Arc<str>>,
+    pub asked_first: BTreeMap<u64, Name>,
     /// When each subscription ended (ns), by the subscribing process. Those that lasted are missing.
     pub unsubscribed: BTreeMap<u64, u64>,
     /// The processes of each node, in order.
-    pub lives: BTreeMap<Arc<str>, Vec<Life>>,
+    pub lives: BTreeMap<Name, Vec<Life>>,
     /// All faults, by their start.
     pub faults: Vec<Fault>,
     /// When each phase began (ns), in order.
@@ -450,7 +222,7 @@ pub struct History {
     /// Errors that nodes printed, in order.
     pub logged: Vec<Logged>,
     /// Connections that bypassed a link, or values that passed between nodes without one: (from, to, number).
-    pub bypasses: Vec<(Arc<str>, Arc<str>, u64)>,
+    pub bypasses: Vec<(Name, Name, u64)>,
     /// Remarks of the checks for the reader of the results: sentences without a full stop.
     pub remarks: Vec<String>,
     /// Which members of answers are versions, if that was detected; `None`: versions were recorded.
@@ -496,6 +268,8 @@ pub struct History {
     pub unconfirmed: BTreeSet<u64>,
     /// The indices of the operations that ended with a refusal that the protocol names.
     pub refusals: BTreeSet<u64>,
+    /// The indices of the operations that a node refused because it did not lead. `None`: roles and terms have to tell.
+    pub leader_refusals: Option<BTreeSet<u64>>,
 }
 
 impl History {
@@ -508,11 +282,6 @@ impl History {
     pub fn delivery(&self, index: u64) -> Option<&Delivery> {
         let at = self.deliveries.binary_search_by_key(&index, |delivery| delivery.index);
         at.ok().map(|at| &self.deliveries[at])
-    }
-
-    /// The figures that the run must reach. Older runs have them among their messages.
-    pub fn goals(&self) -> Goals {
-        self.declared.goals.or_else(|| Some(self.sent.as_ref()?.routed()?.goals)).unwrap_or_default()
     }
 
     /// When the nodes had their final state. If the restart of the ending has changed nothing, that was before it, so that it
@@ -579,10 +348,10 @@ impl History {
     }
 
     /// The last snapshot of each node in the settle phase. Nodes that never answered are missing.
-    pub fn final_snapshots(&self) -> BTreeMap<Arc<str>, &Op> {
+    pub fn final_snapshots(&self) -> BTreeMap<Name, &Op> {
         let Some(settle_ns) = self.phase_began_ns(Phase::Settle) else { return BTreeMap::new() };
         let late = &self.ops[self.ops.partition_point(|op| op.invoked_ns < settle_ns)..];
-        let answered = late.iter().filter(|op| op.snapshot.is_some());
-        answered.filter_map(|op| Some((op.node.clone()?, op))).collect()
+        let answered = late.iter().filter(|op| op.snapshot().is_some());
+        answered.filter_map(|op| Some((op.node?, op))).collect()
     }
 }

@@ -125,7 +125,7 @@ fn expected(written: &AtomicU64) -> u64 {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::history::model::Held;
+    use crate::history::Held;
     use crate::history::recorder::{Completion, RecordedRequest, Recorder};
     use crate::history::{Outcome, Value, reader};
 

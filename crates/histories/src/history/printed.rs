@@ -5,6 +5,7 @@ use std::ops::Range;
 
 use serde::{Deserialize, Serialize};
 
+use super::Name;
 use super::model::Logged;
 
 /// The `f` of the event that records a [`ForbiddenLine`].
@@ -29,7 +30,7 @@ impl ForbiddenLine {
         Self { at_ms, text, pattern }
     }
 
-    pub(super) fn logged_by(self, node: std::sync::Arc<str>) -> Logged {
+    pub(super) fn logged_by(self, node: Name) -> Logged {
         let place = Some(format!("{FORBIDDEN_BY}{}", self.pattern));
         Logged { node, at_ns: self.at_ms.saturating_mul(1_000_000), text: self.text, place }
     }

@@ -21,12 +21,12 @@ use serde_json::Value as Json;
 
 use super::assertion;
 use super::machine::{self, MachineEvidence};
-use super::model::{Entry, Held};
 use super::nemesis::Event;
 pub use super::oversized::Deliverer;
 use super::oversized::{MAX_EVENT, Oversized};
 use super::printed::{FORBIDDEN, ForbiddenLine};
-use super::{Claim, Number, Outcome, Value, Version};
+use super::table::Table;
+use super::{Claim, Entry, Held, Number, Outcome, Value, Version};
 
 /// A larger line buffer is freed after use; lines with snapshots may have megabytes.
 const KEPT_CAPACITY_BYTES: usize = 1 << 20;
@@ -117,6 +117,8 @@ pub struct Recorder {
     path: PathBuf,
     failed: AtomicBool,
     log: Mutex<Log>,
+    /// `None` once it has been taken.
+    pub(super) table: Mutex<Option<Table>>,
     pub oversized: Oversized,
 }
 
@@ -150,6 +152,7 @@ impl Recorder {
                 written: HistorySize { events: 0, bytes: 0 },
                 error: None,
             }),
+            table: Mutex::new(Some(Table::default())),
             oversized: Oversized::default(),
         }))
     }

@@ -131,15 +131,15 @@ pub struct SentEnd {
     pub is_every_message_listed: bool,
 }
 
-/// All writes that nodes sent each other.
+/// All writes that nodes sent each other. Copies of a history share them.
 #[derive(Clone, Debug, Default)]
 pub struct SentWrites {
     /// Whether everything that passed the links was searched, so that a write that is not here was not sent as text.
     pub is_complete: bool,
     /// By write, in order of time.
-    by_write: FastMap<Arc<str>, Vec<SentWrite>>,
+    by_write: Arc<FastMap<Arc<str>, Vec<SentWrite>>>,
     /// What each link carried, by sender and receiver, in order of time.
-    pieces: FastMap<(String, String), Vec<Piece>>,
+    pieces: Arc<FastMap<(String, String), Vec<Piece>>>,
     /// Whether `pieces` has everything that the links carried.
     has_every_piece: bool,
     routed: Option<Routed>,
@@ -166,7 +166,7 @@ impl SentWrites {
             list.push(one);
         }
         by_write.values_mut().for_each(|list| list.sort_by_key(|sent| sent.time));
-        SentWrites { is_complete, by_write, ..SentWrites::default() }
+        SentWrites { is_complete, by_write: Arc::new(by_write), ..SentWrites::default() }
     }
 
     /// Adds when nodes sent each other anything: rows of `messages.csv`, `from,to,kind,bytes,sent_ms,received_ms`.
@@ -175,6 +175,7 @@ impl SentWrites {
     /// It cannot be read.
     pub fn with_times(mut self, file: impl BufRead) -> io::Result<Self> {
         self.has_every_piece = true;
+        let pieces = Arc::make_mut(&mut self.pieces);
         for line in file.lines() {
             let line = line?;
             let mut fields = line.split(',');
@@ -183,12 +184,12 @@ impl SentWrites {
                 && let Some(sent_ns) = ns(fields.nth(2))
             {
                 let link = (from.to_owned(), to.to_owned());
-                self.pieces.entry(link).or_default().push((sent_ns, ns(fields.next())));
+                pieces.entry(link).or_default().push((sent_ns, ns(fields.next())));
             } else if !line.starts_with("from,to,") {
                 self.has_every_piece = false;
             }
         }
-        self.pieces.values_mut().for_each(|pieces| pieces.sort_unstable());
+        pieces.values_mut().for_each(|pieces| pieces.sort_unstable());
         Ok(self)
     }
 
@@ -245,7 +246,7 @@ impl SentWrites {
     /// Adds what was sent since.
     #[must_use]
     pub fn and(self, since: Vec<SentWrite>, is_complete: bool) -> Self {
-        Self::new(self.by_write.into_values().flatten().chain(since), is_complete)
+        Self::new(Arc::unwrap_or_clone(self.by_write).into_values().flatten().chain(since), is_complete)
     }
 
     /// Reads the file beside a run's `history.jsonl`; `None` if there is none.

@@ -67,8 +67,6 @@ impl History {
 
 #[cfg(test)]
 mod tests {
-    use std::sync::Arc;
-
     use super::*;
 
     #[test]
@@ -76,7 +74,7 @@ mod tests {
         const S: u64 = 1_000_000_000;
         let within = |node: Option<&str>| {
             let starved =
-                vec![Starved { node: node.map(Arc::from), watched_ns: (0, 60 * S), waited_ns: 60 * S }];
+                vec![Starved { node: node.map(Into::into), watched_ns: (0, 60 * S), waited_ns: 60 * S }];
             let mut history = History { starved, ..History::default() };
             history.contract.elect_within_ms = Some(3000);
             history.elect_within_ns(0, 60 * S)

@@ -173,29 +173,27 @@ impl Columns {
     }
 
     fn op(&mut self, op: &Op, custom: bool) {
-        self.moment(op.invoked_ns, op.returned_ns, op.index);
-        let origin = op.version.as_ref().map(|version| &*version.origin);
+        self.moment(op.invoked_ns, op.returned_ns(), op.index);
+        let origin = op.version().map(|version| version.origin);
         let version = match origin {
             None => 0,
-            Some(origin) if op.node.as_deref() == Some(origin) => 1,
+            Some(origin) if op.node == Some(origin) => 1,
             Some(_) => 2,
         };
         self.who(op.process + 1, op.node.as_deref(), &op.f, op.outcome, version);
         self.key.push(self.keys.id_or_none(op.key.as_deref(), VALUE_WIDTH));
-        match (&op.snapshot, &op.entries) {
+        match (op.snapshot(), op.entries()) {
             _ if custom => match (CUSTOM.describe)(op, &[]) {
                 Value::Text(words) => self.value(&Value::Json(words)),
                 nothing => self.value(&nothing),
             },
             (Some(held), _) => self.value(&Value::Json(format!("{} keys", held.len()).into())),
-            (_, Some(entries)) if op.value.is_nil() => {
-                self.value(&Value::Json(format!("{} entries", entries.len()).into()))
-            }
+            (_, Some(entries)) => self.value(&Value::Json(format!("{} entries", entries.len()).into())),
             // What a transaction has read is only in its output.
-            (_, Some(_)) if loads::spec(&op.f).output == loads::Shape::Steps => self.value(op.output()),
+            _ if op.is_ok() && loads::spec(&op.f).output == loads::Shape::Steps => self.value(op.output()),
             _ => self.value(&op.value),
         }
-        if let Some(found) = &op.version {
+        if let Some(found) = op.version() {
             if version == 2 {
                 self.origin.push(self.origins.id(&found.origin, VALUE_WIDTH));
             }
@@ -207,7 +205,7 @@ impl Columns {
                 other => self.ts.push((self.texts.id(&other.to_string(), VALUE_WIDTH) << 1) | 1),
             }
         }
-        if let Some(error) = &op.error {
+        if let Some(error) = op.error() {
             let id = self.errors.id(error, ERROR_WIDTH);
             self.error.push(self.rows - self.last_error);
             self.error.push(id);

@@ -3,7 +3,6 @@
 
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
-use std::sync::Arc;
 
 use serde_json::Value as Json;
 
@@ -13,10 +12,10 @@ use super::shown;
 use crate::results::Results;
 use crate::style::{clean, one_line};
 use checks::Measures;
+use histories::history::Held;
 use histories::history::Level;
 use histories::history::hash::{FastMap, FastSet};
-use histories::history::model::Held;
-use histories::history::{Entry, History, Phase, Value};
+use histories::history::{ByName, Entry, History, Name, Phase, Value};
 
 const WIDTH: f64 = 960.0;
 /// What a screen of 390 px leaves for a picture.
@@ -181,7 +180,7 @@ pub(super) fn convergence(history: &History) -> Option<Drawing> {
 }
 
 /// By node: times (ns) and the number of missing updates; `None`: it did not answer.
-type Lacks = BTreeMap<Arc<str>, Vec<(u64, Option<f64>)>>;
+type Lacks = BTreeMap<Name, Vec<(u64, Option<f64>)>>;
 
 fn over_time(history: &History, from_ns: u64, what: &str, since: &str, lacks: Lacks) -> Option<Drawing> {
     let to_ns = lacks.values().flatten().map(|(ns, _)| *ns).max()?.max(from_ns + 1);
@@ -222,24 +221,20 @@ fn corners(points: Vec<(u64, Option<f64>)>) -> Vec<(u64, Option<f64>)> {
 /// Derived from the snapshots of the settle phase.
 fn replicas(history: &History, settle_ns: u64) -> Lacks {
     let asked = || history.ops.iter().filter(|op| &*op.f == "snapshot" && op.invoked_ns >= settle_ns);
-    let mut held: BTreeMap<&str, Vec<&Held>> = BTreeMap::new();
-    for op in history.final_snapshots().values() {
-        for (key, value) in op.snapshot.iter().flat_map(|snapshot| snapshot.iter()) {
-            held.entry(key).or_default().push(value);
-        }
+    let mut held = ByName::default();
+    for (key, value) in history.final_snapshots().values().filter_map(|op| op.snapshot()).flatten() {
+        held.get_or_insert_with(*key, Vec::new).push(value);
     }
-    let agreed: BTreeMap<&str, &Held> =
-        held.into_iter().filter_map(|(key, all)| Some((key, newest(&all)?))).collect();
+    let agreed = held.values_mut().count();
     let mut lacks = Lacks::new();
     for op in asked() {
         let Some(node) = &op.node else { continue };
-        let lack = op.snapshot.as_ref().map(|snapshot| {
-            let differs =
-                |(key, agreed): (&&str, &&Held)| snapshot.get(*key).is_none_or(|held| !same(held, agreed));
-            let more = snapshot.keys().filter(|key| !agreed.contains_key(&***key)).count();
-            (agreed.iter().filter(|entry| differs(*entry)).count() + more) as f64
+        let lack = op.snapshot().map(|snapshot| {
+            let compared = snapshot.iter().filter_map(|(key, own)| Some(same(own, newest(held.get(*key)?)?)));
+            let (known, equal) = compared.fold((0, 0), |(known, equal), is_same| (known + 1, equal + usize::from(is_same)));
+            (agreed - equal + snapshot.len() - known) as f64
         });
-        lacks.entry(node.clone()).or_default().push((op.returned_ns.unwrap_or(op.invoked_ns), lack));
+        lacks.entry(node.clone()).or_default().push((op.returned_ns().unwrap_or(op.invoked_ns), lack));
     }
     lacks
 }
@@ -263,21 +258,21 @@ fn newest<'a>(all: &[&'a Held]) -> Option<&'a Held> {
 fn logs(history: &History, settle_ns: u64) -> Lacks {
     let shown = || {
         history.ops.iter().filter(|op| op.invoked_ns >= settle_ns).filter_map(|op| {
-            Some((op, op.node.clone()?, op.key.clone().unwrap_or_else(|| "".into()), op.entries.as_deref()?))
+            Some((op, op.node.clone()?, op.key.clone().unwrap_or_else(|| "".into()), op.entries()?))
         })
     };
-    let mut last: BTreeMap<(Arc<str>, Arc<str>), &Vec<Entry>> = BTreeMap::new();
+    let mut last: BTreeMap<(Name, Name), &[Entry]> = BTreeMap::new();
     for (_, node, topic, entries) in shown() {
         last.insert((topic, node), entries);
     }
-    let mut whole: BTreeMap<Arc<str>, &Vec<Entry>> = BTreeMap::new();
+    let mut whole: BTreeMap<Name, &[Entry]> = BTreeMap::new();
     for ((topic, _), entries) in &last {
         let longest = whole.entry(topic.clone()).or_insert(entries);
         if entries.len() > longest.len() {
             *longest = entries;
         }
     }
-    let mut known: BTreeMap<Arc<str>, BTreeMap<Arc<str>, usize>> = BTreeMap::new();
+    let mut known: BTreeMap<Name, BTreeMap<Name, usize>> = BTreeMap::new();
     let mut lacks = Lacks::new();
     for (op, node, topic, entries) in shown() {
         let Some(longest) = whole.get(&topic) else { continue };
@@ -287,7 +282,7 @@ fn logs(history: &History, settle_ns: u64) -> Lacks {
         topics.insert(topic, longest.len().saturating_sub(same));
         if topics.len() == whole.len() {
             let lack = topics.values().sum::<usize>() as f64;
-            lacks.entry(node).or_default().push((op.returned_ns.unwrap_or(op.invoked_ns), Some(lack)));
+            lacks.entry(node).or_default().push((op.returned_ns().unwrap_or(op.invoked_ns), Some(lack)));
         }
     }
     lacks

@@ -6,7 +6,7 @@
 use checks::models::Model;
 use checks::operations::{Judged, Levels};
 use checks::{CheckMode, Run, Verdict, Violation};
-use histories::history::calls::{Call, Calls, OPEN};
+use histories::history::calls::{Call, Calls};
 use histories::history::{History, Op, Outcome};
 use loads::Shape;
 
@@ -95,30 +95,15 @@ impl Imported {
 }
 
 fn operation(calls: &Calls, call: &Call) -> Op {
-    let f = calls.functions[usize::from(call.f)].clone();
     let (input, output) = (calls.values.get(call.input), calls.values.get(call.output));
     // The answer to a write adds nothing, and that to a transaction has its input too.
-    let spec = loads::spec(&f);
+    let spec = loads::spec(calls.name(call));
     let is_told_by_input = spec.mutates() && spec.input != Shape::Steps && !input.is_nil();
     let shows_input = call.outcome != Outcome::Ok || output.is_nil() || is_told_by_input;
-    let end = (call.ret != OPEN).then_some(u64::from(call.ret));
-    Op {
-        index: call.invoke.into(),
-        end_index: end,
-        process: call.process.into(),
-        f,
-        key: calls.keys.get(call.key as usize).filter(|key| !key.is_nil()).map(|key| key.plain().into()),
-        value: if shows_input { input } else { output },
-        node: None,
-        version: None,
-        invoked_ns: u64::from(call.invoke) * EVENT_NS,
-        returned_ns: end.map(|end| end * EVENT_NS),
-        outcome: call.outcome,
-        error: None,
-        snapshot: None,
-        claim: None,
-        entries: None,
-    }
+    let mut op = calls.operation(call, EVENT_NS);
+    op.key = calls.keys.get(call.key as usize).filter(|key| !key.is_nil()).map(|key| key.plain().into());
+    op.value = if shows_input { input } else { output };
+    op
 }
 
 /// Adds the headline, the operations to draw, and as `diagram` the proof in text.

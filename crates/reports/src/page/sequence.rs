@@ -107,7 +107,7 @@ fn events<'a>(results: &'a Results, files: &RunFiles<'a>, window: &Range<f64>) -
         for op in history.ops.iter().filter(|op| op.is_load()) {
             add(op.invoked_ns as f64 / 1e6, Event::Request(op));
             let returned_ns =
-                op.returned_ns.filter(|_| !op.is_ok() || loads::spec_in(load, &op.f).is_answered);
+                op.returned_ns().filter(|_| !op.is_ok() || loads::spec_in(load, &op.f).is_answered);
             returned_ns.into_iter().for_each(|ns| add(ns as f64 / 1e6, Event::Completion(op)));
         }
         history.deliveries.iter().for_each(|it| add(it.time_ns as f64 / 1e6, Event::Delivery(it)));
@@ -171,7 +171,7 @@ fn row(ms: f64, event: &Event<'_>, nodes: &[&str], files: &RunFiles<'_>) -> Row 
         // The history does not tell whether the node has answered, so there is no arrow.
         Event::Completion(op) => {
             let outcome = if op.outcome == Outcome::Fail { "failed" } else { "has an unknown outcome" };
-            let error = op.error.as_ref().map(|error| short(format!(": {error}"))).unwrap_or_default();
+            let error = op.error().map(|error| short(format!(": {error}"))).unwrap_or_default();
             (format!("{}'s {} {outcome}{error}", client(op), asked(op)), "message", None)
         }
         Event::Delivery(delivery) => {

@@ -55,7 +55,7 @@ struct Frame<'a> {
 impl<'a> Frame<'a> {
     fn new(history: &'a History, ops: &[&Op]) -> Option<Self> {
         let from_ns = ops.iter().map(|op| op.invoked_ns).min()?;
-        let last = |op: &&Op| op.returned_ns.unwrap_or(op.invoked_ns);
+        let last = |op: &&Op| op.returned_ns().unwrap_or(op.invoked_ns);
         let to_ns = ops.iter().map(last).max()?.max(from_ns + 1_000_000);
         let buckets = (ops.len() / PER_BUCKET).clamp(1, BUCKETS);
         let mut frame = Frame { history, from_ns, to_ns, top: LEGEND + 2.0, buckets, names: Vec::new() };
@@ -200,7 +200,7 @@ impl<'a> Frame<'a> {
     fn latency(&self, ops: &[&Op]) -> Option<String> {
         let mut buckets: Vec<Vec<u64>> = vec![Vec::new(); self.buckets];
         for op in ops.iter().filter(|op| op.outcome == Outcome::Ok) {
-            let returned_ns = op.returned_ns?;
+            let returned_ns = op.returned_ns()?;
             buckets[self.bucket(op.invoked_ns)].push(returned_ns.saturating_sub(op.invoked_ns).max(1000));
         }
         buckets.iter_mut().for_each(|bucket| bucket.sort_unstable());

@@ -425,7 +425,7 @@ fn every_failing_run_fits_on_a_screen() {
             let crash = Life { expected: false, log: log.clone(), ..life(20, Some(9_100)) };
             history
                 .lives
-                .extend((0..troubles).map(|node| (Arc::from(format!("N{node}")), vec![crash.clone(); 5])));
+                .extend((0..troubles).map(|node| (format!("N{node}").into(), vec![crash.clone(); 5])));
             let what = "node C never became ready again within 5 s: connection refused; ".repeat(3);
             let failure = Failure { what, node: Some("C".into()), log, ..Failure::default() };
             let raw = "<html>\n".repeat(30);

@@ -15,9 +15,11 @@ use serde_json::{Map, Value as Json, json};
 use super::results::{Failure, NotUnderstood, Results, Versions};
 use super::{RunFacts, Style, table};
 use checks::{Cause, CheckMode, CheckResult, Checked, Run, Verdict, Violation};
-use histories::history::model::{Agreement, Held, Settled};
+use histories::history::model::{Agreement, Settled};
 use histories::history::nemesis::Evidence;
-use histories::history::{Contract, Fault, History, Life, Number, Op, Outcome, Phase, Value, Version};
+use histories::history::{
+    Body, Contract, Fault, Held, History, Life, Number, Op, Outcome, Phase, Value, Version,
+};
 
 const MS: u64 = 1_000_000;
 
@@ -26,43 +28,28 @@ fn version(ts: i64, origin: &str) -> Version {
 }
 
 fn op(index: u64, process: u64, node: &str, f: &str, value: i64, invoked_ms: u64) -> Op {
-    Op {
-        index,
-        end_index: Some(index + 1),
-        process,
-        f: f.into(),
-        key: Some("k3".into()),
-        value: Value::int(value),
-        node: Some(node.into()),
-        version: Some(version(index as i64 / 10, node)),
-        invoked_ns: invoked_ms * MS,
-        returned_ns: Some(invoked_ms * MS + 1_234_567),
-        outcome: Outcome::Ok,
-        error: None,
-        snapshot: None,
-        claim: None,
-        entries: None,
-    }
+    let mut op = Op::invoked(index, invoked_ms * MS, process, f.into());
+    (op.key, op.value, op.node) = (Some("k3".into()), Value::int(value), Some(node.into()));
+    op.complete(index + 1, invoked_ms * MS + 1_234_567, Outcome::Ok);
+    op.set_version(Some(version(index as i64 / 10, node)));
+    op
 }
 
 fn timed_out(mut op: Op) -> Op {
-    op.outcome = Outcome::Info;
-    op.version = None;
-    op.error = Some("timeout after 1s".into());
-    op.returned_ns = Some(op.invoked_ns + 1000 * MS);
+    op.complete(op.index + 1, op.invoked_ns + 1000 * MS, Outcome::Info);
+    op.set_version(None);
+    op.details_mut().error = Some("timeout after 1s".into());
     op
 }
 
 fn snapshot(index: u64, process: u64, node: &str, held: Option<(i64, Version)>) -> Op {
-    let held = held
-        .map(|(value, version)| (Arc::from("k3"), Held { value: Value::int(value), version: Some(version) }));
-    Op {
-        key: None,
-        value: Value::Nil,
-        version: None,
-        snapshot: Some(Arc::new(held.into_iter().collect::<BTreeMap<_, _>>())),
-        ..op(index, process, node, "snapshot", 0, 13_500)
-    }
+    let held =
+        held.map(|(value, version)| ("k3".into(), Held { value: Value::int(value), version: Some(version) }));
+    let mut op = op(index, process, node, "snapshot", 0, 13_500);
+    (op.key, op.value) = (None, Value::Nil);
+    op.set_version(None);
+    op.details_mut().body = Body::Snapshot(Arc::new(BTreeMap::from_iter(held)));
+    op
 }
 
 fn life(started_ms: u64, ended_ms: Option<u64>) -> Life {
@@ -100,7 +87,7 @@ fn history() -> History {
             ..Default::default()
         },
         ops,
-        lives: lives.into_iter().map(|(node, lives)| (Arc::from(node), lives)).collect(),
+        lives: lives.into_iter().map(|(node, lives)| (node.into(), lives)).collect(),
         faults: vec![Fault {
             id: 0,
             f: "kill".into(),
@@ -344,7 +331,7 @@ fn every_field_is_documented() {
     }
     let mut history = history();
     history.bypasses.push(("A".into(), "C".into(), 5));
-    history.ops[0].error = Some("late".into());
+    history.ops[0].details_mut().error = Some("late".into());
     let mut check = result(Verdict::Invalid, json!({}), vec![diverged()]);
     check.violations[0].ops = vec![400];
     check.reason = Some("why not".into());

@@ -14,8 +14,11 @@ fn body(html: &str) -> String {
 #[test]
 fn a_proof_about_clocks_has_the_message_that_brought_the_timestamp_and_no_later_write() {
     let mut history = history();
-    let of =
-        |key: &str, ts, origin, op| Op { key: Some(key.into()), version: Some(version(ts, origin)), ..op };
+    let of = |key: &str, ts, origin, mut op: Op| {
+        op.key = Some(key.into());
+        op.set_version(Some(version(ts, origin)));
+        op
+    };
     let first = [
         of("k1", 9, "p1", op(1, 2, "p1", "write", 50, 1_000)),
         of("k1", 9, "p1", op(3, 1, "p2", "read", 50, 1_100)),
@@ -144,12 +147,13 @@ fn text_from_nodes_is_escaped_in_the_page() {
 /// Like [`history`], with answers in the settle phase: B converges in its third answer, C misses the second one.
 fn settling() -> History {
     let mut history = history();
-    history.ops.retain(|op| op.snapshot.is_none());
+    history.ops.retain(|op| op.snapshot().is_none());
     let (old, new) = ((97, version(40, "B")), (118, version(41, "A")));
     let seen = [("A", &new), ("B", &old), ("C", &new), ("A", &new), ("B", &old), ("B", &new)];
     for (at, (node, held)) in (0_u64..).zip(seen) {
         let mut op = snapshot(2000 + 2 * at, 6, node, Some(held.clone()));
-        (op.invoked_ns, op.returned_ns) = ((13_000 + at * 50) * MS, Some((13_010 + at * 50) * MS));
+        op.invoked_ns = (13_000 + at * 50) * MS;
+        op.complete(op.index + 1, (13_010 + at * 50) * MS, op.outcome);
         history.ops.push(op);
     }
     history

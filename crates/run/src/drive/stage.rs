@@ -19,7 +19,7 @@ use crate::start::at;
 use crate::time_limit::CpuAwareTimeout;
 use checks::Capability;
 use clients::load::{Extent, FinalOperations, LoadSpeed, Plan, Prober, Subscribers};
-use histories::history::Phase;
+use histories::history::{History, Phase};
 use loads::Replica;
 use workload::fault::world::Message;
 use workload::{Settle, Workload};
@@ -207,19 +207,18 @@ impl Stage<'_> {
         LastLook { workload, shared, plan, subscribers, runtime, depth, cut_short }
     }
 
-    /// Settles as at the end of a run, then returns to the main phase. The load must be stopped. Returns the history's
-    /// length in bytes after settling; that prefix is a complete run.
-    pub fn settle_meanwhile(&self) -> Result<u64, String> {
+    /// Settles as at the end of a run, then returns to the main phase. The load must be stopped. Returns the history
+    /// after settling, which is that of a complete run.
+    pub fn settle_meanwhile(&self) -> Result<History, String> {
         let settled = self.heal_and_settle();
         if settled == Ok(true) {
             self.shared.phase(Phase::Done);
         }
-        self.shared.recorder.flush();
-        let length = self.shared.recorder.written().bytes;
+        let history = self.shared.recorder.history_from(0);
         self.shared.phase(Phase::Main);
         self.traffic.replace(search_traffic(self.runtime, self.shared));
         match settled {
-            Ok(true) => Ok(length),
+            Ok(true) => history.map_err(|error| error.to_string()),
             Ok(false) => Err("the run is ending".to_owned()),
             Err(why) => Err(why),
         }

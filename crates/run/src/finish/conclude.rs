@@ -30,7 +30,7 @@ pub(crate) fn inspect_folder(folder: &Folder, outcome: &mut Outcome) {
     }
 }
 
-/// Reads the history back and judges it. What the checks derive, which is as large as the history, is freed on return.
+/// Judges the history. What the checks derive, which is as large as the history, is freed on return.
 pub(crate) fn check(
     (workload, options, folder): (&Workload, &Options, &Folder),
     (started, began): (SystemTime, Instant),
@@ -101,7 +101,9 @@ fn full_disk(what: String) -> Failure {
 }
 
 fn read_record(folder: &Folder, outcome: &mut Outcome) -> History {
-    reader::read(&folder.history()).unwrap_or_else(|error| {
+    let read =
+        outcome.recorder.take().map_or_else(|| reader::read(&folder.history()), |it| it.take_history());
+    read.unwrap_or_else(|error| {
         outcome.fail(format!("the history cannot be read back: {error}"));
         History::default()
     })

@@ -1,10 +1,12 @@
 //! What the phases of a run leave for its results.
 
+use std::sync::Arc;
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
 use clients::load::LoadStats;
+use histories::history::recorder::Recorder;
 use reports::results::{Failure, NotUnderstood};
 
 /// The outcome of a run apart from its history.
@@ -27,6 +29,9 @@ pub struct Outcome {
     pub void: Option<String>,
     /// Says that the history did not fit on its disk.
     pub full_disk: Option<String>,
+    /// It has the history, unless another process has recorded that.
+    #[serde(skip)]
+    pub recorder: Option<Arc<Recorder>>,
 }
 
 impl Outcome {

@@ -8,6 +8,5 @@ pub(crate) mod limits;
 pub mod live;
 pub(crate) mod messages;
 pub mod routed;
-pub mod so_far;
 pub(crate) mod starved;
 pub(crate) mod suspended;

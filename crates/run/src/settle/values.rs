@@ -12,9 +12,9 @@ use crate::context::RunContext;
 use clients::client::Answer;
 use clients::load::{Plan, Prober, Shown, WrittenValues};
 use clients::traffic::FirstMessage;
-use histories::history::Value;
-use histories::history::model::{Held, Settled};
+use histories::history::model::Settled;
 use histories::history::promises::Servers;
+use histories::history::{Held, Value};
 use workload::Workload;
 
 /// The keys that clients may have written.

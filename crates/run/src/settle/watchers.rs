@@ -8,7 +8,6 @@ use std::time::Duration;
 use super::timer::Observation;
 use super::wait::SettleWait;
 use crate::context::RunContext;
-use crate::observe::so_far::recorded;
 use checks::{Run, evidence, watchers_owed};
 use workload::{Settle, Workload};
 
@@ -39,7 +38,7 @@ pub async fn await_watchers(
 
 /// `None`: the history cannot be read.
 fn look(shared: &RunContext) -> Option<Observation> {
-    let mut record = recorded(&shared.recorder)?;
+    let mut record = shared.recorder.history_from(0).ok()?;
     let run = Run::prepared(&mut record);
     let owed = watchers_owed(&run);
     Some(Observation {

@@ -8,14 +8,13 @@
 //! completion, so only those are. Where values are unique, the first guess is mostly right.
 
 use std::collections::HashSet;
-use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use super::life::State;
 use super::state::{Judged, Verdict};
 use super::tester::{Stop, Tester};
 use checks::{Verdict as CheckVerdict, WhyUnknown};
-use histories::history::{History, Op, Value};
+use histories::history::{History, Name, Op, Value};
 use loads::{Effect, Load, Step};
 use reports::results::CheckRow;
 use run::rig::Lived;
@@ -99,19 +98,19 @@ fn doubt(checks: &[CheckRow], refuters: &HashSet<String>) -> Option<String> {
 /// When the latest write before the crash began whose value is seen after it. The amounts of a counter tell nothing.
 fn latest_shown(history: &History, load: &Load, crash_ns: u64) -> Option<u64> {
     let (before, after): (Vec<&Op>, Vec<&Op>) = history.ops.iter().partition(|op| op.invoked_ns <= crash_ns);
-    let of_key = |key: Option<Arc<str>>, value: &Value| -> Vec<_> {
+    let of_key = |key: Option<Name>, value: &Value| -> Vec<_> {
         let text = value.plain();
         let words = text.split(|letter: char| !letter.is_alphanumeric()).filter(|word| !word.is_empty());
         words.map(|word| (key.clone(), word.to_owned())).collect()
     };
     let in_steps = |steps: Vec<Step>| {
-        steps.into_iter().flat_map(|step| of_key(Some(step.key), &step.value)).collect::<Vec<_>>()
+        steps.into_iter().flat_map(|step| of_key(Some(Name::new(&step.key)), &step.value)).collect::<Vec<_>>()
     };
     let mut shown = HashSet::new();
     for op in after {
         shown.extend(
-            op.snapshot
-                .iter()
+            op.snapshot()
+                .into_iter()
                 .flat_map(|held| held.iter())
                 .flat_map(|(key, held)| of_key(Some(key.clone()), &held.value)),
         );

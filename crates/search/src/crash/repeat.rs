@@ -4,7 +4,6 @@ use std::collections::{BTreeSet, HashSet};
 use std::fs;
 use std::io;
 use std::path::{Path, PathBuf};
-use std::sync::Arc;
 
 use tracer::record::{Entry, Files};
 
@@ -15,9 +14,8 @@ use super::script::{requests, script};
 use super::summary::Finding;
 use super::tester::Tester;
 use super::{calls, program};
-use histories::history::{History, Op, Value};
+use histories::history::{Body, History, Name, Op, Value};
 use loads::Load;
-use loads::register::READ;
 use output::file;
 use run::prepare::provision;
 
@@ -98,9 +96,7 @@ impl Case<'_> {
             asked.retain(Op::is_load);
         }
         let mut seen = HashSet::new();
-        asked.retain(|op| {
-            asks_for_change(op) || seen.insert((Arc::clone(&op.f), op.key.clone(), op.input().clone()))
-        });
+        asked.retain(|op| asks_for_change(op) || seen.insert((op.f, op.key.clone(), op.input().clone())));
         asked
     }
 
@@ -124,8 +120,8 @@ impl Case<'_> {
                 .chain(input)
                 .collect();
             let answer = match (
-                &op.error,
-                op.is_ok() && op.snapshot.is_none() && (op.input().is_nil() || op.output() != op.input()),
+                op.error(),
+                op.is_ok() && op.snapshot().is_none() && (op.input().is_nil() || op.output() != op.input()),
             ) {
                 (Some(error), _) => format!(", {error}"),
                 (None, true) => format!(", returns {}", short(op.output())),
@@ -195,12 +191,14 @@ fn write_masked(path: &Path, text: &str) -> io::Result<()> {
 }
 
 /// `ops`, with reads of `keys` in the place of each snapshot.
-fn as_reads(ops: &[&Op], keys: &BTreeSet<Arc<str>>) -> Vec<Op> {
+fn as_reads(ops: &[&Op], keys: &BTreeSet<Name>) -> Vec<Op> {
     let of_one = |op: &&Op| -> Vec<Op> {
-        let read = |key: &Arc<str>| {
-            let value =
-                op.snapshot.as_ref().and_then(|held| Some(held.get(key)?.value.clone())).unwrap_or_default();
-            Op { f: READ.name.into(), key: Some(Arc::clone(key)), value, snapshot: None, ..(*op).clone() }
+        let read = |key: &Name| {
+            let value = op.snapshot().and_then(|held| Some(held.get(key)?.value.clone())).unwrap_or_default();
+            let mut read = (*op).clone();
+            (read.f, read.key, read.value, read.details_mut().body) =
+                (Name::READ, Some(*key), value, Body::None);
+            read
         };
         if op.is_load() || keys.is_empty() { vec![(*op).clone()] } else { keys.iter().map(read).collect() }
     };

@@ -117,7 +117,7 @@ impl Tester<'_> {
         let (history, results) = self.rig.judge(&text).map_err(|error| error.to_string())?;
         let healed_ns = history.phase_began_ns(Phase::Heal).unwrap_or(0);
         let mut asked = history.ops.iter().filter(|op| op.invoked_ns >= healed_ns).peekable();
-        let first_error = asked.peek().map(|op| op.error.clone().unwrap_or_default());
+        let first_error = asked.peek().map(|op| op.error().unwrap_or_default());
         // The other entries are about the load, of which a state has only a part.
         let of_recovery =
             results.evidence.iter().filter(|it| matches!(it.because, Because::Heal | Because::Loss));

@@ -49,7 +49,7 @@ impl Symptom {
         let violation = kind.violations(results).next()?;
         let is_of_process =
             results.checks.iter().any(|check| check.name == kind.check && check.is_of_processes());
-        let refusal = violation.ops.iter().rev().find_map(|index| history.op(*index)?.error.clone());
+        let refusal = violation.ops.iter().rev().find_map(|index| history.op(*index)?.error());
         let log =
             || history.lives.values().next().and_then(|lives| lives.last()).map(|life| life.log.clone());
         let said = refusal

@@ -93,7 +93,7 @@ impl<'a> Tester<'a> {
         }
         let load = loads::of(&record);
         let changes = record.ops.iter().filter(|op| load.is_change(op));
-        match (changes.clone().any(|op| op.is_ok()), changes.filter_map(|op| op.error.as_deref()).next()) {
+        match (changes.clone().any(|op| op.is_ok()), changes.filter_map(|op| op.error()).next()) {
             (true, _) => Ok(()),
             (false, Some(error)) => {
                 Err(format!("the node acknowledged no write, so a crash can lose nothing: {error}"))

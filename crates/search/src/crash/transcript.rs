@@ -2,8 +2,8 @@
 
 use std::fmt::Write as _;
 use std::ops::Range;
-use std::sync::Arc;
 
+use histories::history::Name;
 use serde_json::Value as Json;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -22,7 +22,7 @@ struct Line {
     time: u64,
     role: Role,
     /// What follows the index, the time and the process of an operation.
-    rest: Arc<str>,
+    rest: Name,
 }
 
 #[derive(Clone, Debug, Default)]
@@ -97,7 +97,7 @@ impl Transcript {
 }
 
 /// An event of the harness, with the times in its value moved by `shift`.
-fn event(rest: &str, shift: i64) -> (Role, Arc<str>) {
+fn event(rest: &str, shift: i64) -> (Role, Name) {
     let Ok(mut event) = serde_json::from_str::<Json>(&format!("{{{rest}")) else {
         return (Role::Other, rest.into());
     };

@@ -44,9 +44,9 @@ pub fn of(history: &History) -> Vec<u64> {
             [Some(fault.began_ns), fault.ended_ns].into_iter().flatten().map(|ns| (ns, Event::Faults)),
         );
     }
-    for op in history.ops.iter().filter(|op| op.claim.is_some() || is_write(op)) {
+    for op in history.ops.iter().filter(|op| op.claim().is_some() || is_write(op)) {
         events.extend(is_write(op).then_some((op.invoked_ns, Event::Asked(op))));
-        events.extend(op.returned_ns.map(|ns| (ns, Event::Answered(op))));
+        events.extend(op.returned_ns().map(|ns| (ns, Event::Answered(op))));
     }
     events.sort_by_key(|(ns, _)| *ns);
 
@@ -90,7 +90,7 @@ fn answered<'a>(nodes: &mut BTreeMap<&str, NodeState<'a>>, op: &'a Op, is_acknow
         }
     }
     let Some(node) = op.node.as_deref().and_then(|node| nodes.get_mut(node)) else { return };
-    if let Some(claim) = &op.claim {
+    if let Some(claim) = op.claim() {
         node.role = claim.role.as_deref().unwrap_or(node.role);
         if let Some(term) = claim.term.filter(|term| *term > node.term) {
             (node.term, node.has_acknowledged) = (term, false);

@@ -51,7 +51,7 @@ impl Failure {
         let folder = folder.filter(|_| failure.time("cluster", "elect-within").is_some());
         let history = folder.and_then(|folder| reader::read(&folder.join("history.jsonl")).ok());
         let ops = history.iter().flat_map(|history| &history.ops);
-        let leading = ops.filter(|op| op.is_ok() && op.claim.as_ref().is_some_and(|claim| claim.leads()));
+        let leading = ops.filter(|op| op.is_ok() && op.claim().is_some_and(|claim| claim.leads()));
         failure.leaders.extend(
             leading.filter_map(|op| Some((op.invoked_ns / 1_000_000, op.node.as_deref()?.to_owned()))),
         );

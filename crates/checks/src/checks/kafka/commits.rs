@@ -103,7 +103,7 @@ fn listed_offsets(_: &History, commits: &Commits<'_>, lists: &Lists<'_>, proofs:
     for (list, listed) in lists {
         for (key, offset) in listed.iter().filter(|(_, offset)| **offset > 0) {
             let mut own = commits.get(key).into_iter().flatten();
-            if !own.any(|(committed, commit)| committed == offset && Some(commit.index) < list.end_index) {
+            if !own.any(|(committed, commit)| committed == offset && Some(commit.index) < list.end_index()) {
                 proofs.add(("never-committed", Some(key)), &[list], &[], || {
                     format!(
                         "{} lists offset {offset} as committed for {key}, but no client had committed that.",
@@ -135,13 +135,13 @@ fn committed_visible(_: &History, commits: &Commits<'_>, lists: &Lists<'_>, proo
     for (list, listed) in lists {
         for (key, shown) in listed {
             let own = || commits.get(key).into_iter().flatten().copied();
-            let is_before = |commit: &Op| commit.is_ok() && commit.end_index < Some(list.index);
+            let is_before = |commit: &Op| commit.is_ok() && commit.end_index() < Some(list.index);
             let Some(higher) = own().rfind(|(offset, commit)| offset > shown && is_before(commit)) else {
                 continue;
             };
             let may_replace = |commit: &Op| {
-                Some(commit.index) < list.end_index
-                    && (!commit.is_ok() || commit.end_index > Some(higher.1.index))
+                Some(commit.index) < list.end_index()
+                    && (!commit.is_ok() || commit.end_index() > Some(higher.1.index))
             };
             if !own().any(|(offset, commit)| offset == *shown && may_replace(commit)) {
                 proofs.add(("stale-commit", Some(key)), &[list], &[higher.1], || {

@@ -84,11 +84,11 @@ fn logs<'h>(
     let sends =
         || history.ops.iter().filter(|op| &*op.f == "send").filter_map(|op| Some((op, op.key.as_ref()?)));
     for (op, key) in sends() {
-        logs.entry(Arc::clone(key)).or_default().sends.entry(op.input()).or_default().push(op);
+        logs.entry(key.as_str().into()).or_default().sends.entry(op.input()).or_default().push(op);
     }
     for (op, key) in sends().filter(|(op, _)| op.is_ok()) {
         match offset(op.output()) {
-            Some(offset) => logs.entry(Arc::clone(key)).or_default().acknowledge(key, offset, op, proofs),
+            Some(offset) => logs.entry(key.as_str().into()).or_default().acknowledge(key, offset, op, proofs),
             None => proofs.doubt(format!("a `send` was answered with {}, which is no offset", op.output())),
         }
     }
@@ -172,7 +172,7 @@ impl<'h> Log<'h> {
 
     fn must_be_sent(&self, key: &str, message: &Value, poll: &Op, proofs: &mut Proofs<'_>) {
         let sends = self.sends.get(message).into_iter().flatten();
-        let mut earlier = sends.filter(|send| Some(send.index) < poll.end_index);
+        let mut earlier = sends.filter(|send| Some(send.index) < poll.end_index());
         if earlier.clone().any(|send| send.outcome != Outcome::Fail) {
             return;
         }

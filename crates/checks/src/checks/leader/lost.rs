@@ -30,7 +30,7 @@ pub fn last_words<'h>(
 }
 
 fn named(op: &Op) -> Option<&str> {
-    op.claim.as_ref().and_then(|claim| claim.leader.as_deref())
+    op.claim().and_then(|claim| claim.leader.as_deref())
 }
 
 /// What nodes call themselves when they lead: their name, a URL …

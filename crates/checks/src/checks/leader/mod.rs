@@ -61,8 +61,7 @@ pub static LEADER: Check = Check {
     must_see: &[Sight::Answer],
     needs: &[Need::Roles, Need::Status],
     default_mode: |history| {
-        let has_roles =
-            history.ops.iter().any(|op| op.claim.as_ref().is_some_and(|claim| claim.role.is_some()));
+        let has_roles = history.ops.iter().any(|op| op.claim().is_some_and(|claim| claim.role.is_some()));
         has_roles.then_some(CheckMode::Required)
     },
     check: |run| {
@@ -94,7 +93,7 @@ pub static LEADER: Check = Check {
 fn unknown(facts: &Facts, led: &[LeaderClaim], windows: Windows) -> Option<String> {
     let history = facts.history;
     let led_ever = answers_of_leaders(facts).next().is_some();
-    let roles = history.ops.iter().any(|op| op.claim.as_ref().is_some_and(|claim| claim.role.is_some()));
+    let roles = history.ops.iter().any(|op| op.claim().is_some_and(|claim| claim.role.is_some()));
     if !led_ever && !roles {
         let advice = facts.setup.file_or_program(
             "`role` of `[status]` in the protocol file says where its answer has that",
@@ -195,7 +194,7 @@ fn leaderless_throughout<'h>(facts: &Facts<'h>) -> Option<GroupInterval<'h>> {
 fn answers_of_leaders<'h>(facts: &Facts<'h>) -> impl Iterator<Item = (&'h Op, NodeId)> {
     let is_fixed = facts.history.has_fixed_members();
     facts.history.ops.iter().filter_map(move |op| {
-        let (claim, name) = (op.claim.as_ref()?, op.node.as_deref()?);
+        let (claim, name) = (op.claim()?, op.node.as_deref()?);
         let node = facts.nodes.find(name)?;
         let leads = match &*op.f {
             "status" => claim.leads(),
@@ -213,7 +212,7 @@ fn answers_of_leaders<'h>(facts: &Facts<'h>) -> impl Iterator<Item = (&'h Op, No
 
 /// Answers that show who led in which term, in order of return.
 fn leaders<'h>(facts: &Facts<'h>) -> Vec<LeaderClaim<'h>> {
-    let term = |op: &Op| op.claim.as_ref().and_then(|claim| claim.term);
+    let term = |op: &Op| op.claim().and_then(|claim| claim.term);
     let led =
         answers_of_leaders(facts).filter_map(|(op, node)| Some(LeaderClaim { op, node, term: term(op)? }));
     let mut led: Vec<LeaderClaim> = led.collect();
@@ -369,7 +368,7 @@ fn seen_leading(answers: &Answers, window: Window) -> Vec<(u64, u64)> {
     for node in members(window.group) {
         let mut since = None;
         for op in answers.overlapping(node, window.from_ns, window.until_ns) {
-            let term = op.claim.as_ref().filter(|claim| claim.leads()).map(|claim| claim.term);
+            let term = op.claim().filter(|claim| claim.leads()).map(|claim| claim.term);
             match led.last_mut().filter(|_| since.is_some() && since == term.flatten()) {
                 Some(last) => last.1 = last.1.max(op.end_ns()),
                 None if term.is_some() => led.push((op.invoked_ns, op.end_ns())),

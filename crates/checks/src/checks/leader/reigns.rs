@@ -44,8 +44,7 @@ pub(super) fn overlap<'h>(
 fn reigns(facts: &Facts, mut answers: Vec<(&Op, NodeId)>) -> Vec<Reign> {
     // By the node and the time of the request, the time of the answer.
     let other_roles = BTreeMap::from_iter(facts.history.ops.iter().filter_map(|op| {
-        op.claim
-            .as_ref()
+        op.claim()
             .filter(|claim| op.is_ok() && &*op.f == "status" && claim.role.is_some() && !claim.leads())?;
         Some(((facts.nodes.find(op.node.as_deref()?)?, op.invoked_ns), op.end_ns()))
     }));

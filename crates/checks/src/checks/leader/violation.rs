@@ -132,7 +132,7 @@ fn describe_claim(facts: &Facts, led: &LeaderClaim) -> String {
 /// `B: follower, term 3`
 fn describe_status(op: &Op) -> String {
     let node = op.node.as_deref().unwrap_or_default();
-    let claim = op.claim.as_deref().cloned().unwrap_or_default();
+    let claim = op.claim().cloned().unwrap_or_default();
     let term = claim.term.map(|term| format!(", term {term}")).unwrap_or_default();
     format!("{node}: {}{term}", claim.role.as_deref().unwrap_or("no role"))
 }
@@ -141,8 +141,7 @@ fn describe_status(op: &Op) -> String {
 fn elected_without_majority(facts: &Facts, led: &LeaderClaim) -> Cause {
     let name = facts.node_name(led.node);
     let claims = facts.history.ops.iter().filter(|op| op.is_ok() && op.node.as_deref() == Some(name));
-    let leads =
-        |op: &&Op| op.claim.as_ref().is_some_and(|claim| claim.leads() && claim.term == Some(led.term));
+    let leads = |op: &&Op| op.claim().is_some_and(|claim| claim.leads() && claim.term == Some(led.term));
     let Some(first) = claims.clone().filter(|op| &*op.f == "status").find(leads) else {
         return Cause::none();
     };

@@ -242,7 +242,7 @@ fn once_until_restart(facts: &Logs, topic: &Topic, value: &Value) -> String {
             topic.answers.iter().filter(|op| op.invoked_ns > last_ns && op.end_ns() < life.started_ns);
         before.count() > 1 && shown.any(|op| times_in(op, value) == 1)
     };
-    let log = topic.log().map_or(&[][..], |entries| entries);
+    let log = topic.log().unwrap_or_default();
     let mut seen = FastSet::default();
     let twice: Vec<&Value> =
         log.iter().map(|entry| &entry.value).filter(|value| !seen.insert(*value)).collect();

@@ -2,7 +2,6 @@
 
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
-use std::sync::Arc;
 
 use crate::copies::Copies;
 use crate::facts::misread;
@@ -31,12 +30,12 @@ impl<'h> Message<'h> {
     }
 
     pub fn acked(&self) -> Option<&'h Op> {
-        self.ops.iter().filter(|op| op.is_ok()).min_by_key(|op| op.returned_ns).copied()
+        self.ops.iter().filter(|op| op.is_ok()).min_by_key(|op| op.returned_ns()).copied()
     }
 
     /// Time of the first acknowledgement, ns.
     pub fn acked_ns(&self) -> Option<u64> {
-        self.acked().and_then(|op| op.returned_ns)
+        self.acked().and_then(|op| op.returned_ns())
     }
 }
 
@@ -119,8 +118,8 @@ impl<'h> Topic<'h> {
             && self.messages.iter().all(|(value, message)| message.acked().is_none() || known.contains(value))
     }
 
-    pub fn log(&self) -> Option<&'h Arc<Vec<Entry>>> {
-        self.reference?.entries.as_ref()
+    pub fn log(&self) -> Option<&'h [Entry]> {
+        self.reference?.entries()
     }
 }
 
@@ -193,7 +192,7 @@ impl<'h> Logs<'h> {
                 continue;
             }
             let topic = topics.entry(name).or_insert_with(|| Topic { name, ..Topic::default() });
-            match (&*op.f, &op.entries) {
+            match (&*op.f, op.entries()) {
                 ("publish", _) => topic.messages.entry(&op.value).or_default().ops.push(op),
                 ("subscribe", _) if op.is_ok() => {
                     let subscription = topic.subscriptions.entry(op.process).or_default();
@@ -245,7 +244,7 @@ impl<'h> Logs<'h> {
     /// even between the final requests, and a follower may lag. Linear in the entries shown.
     pub fn had_time(&self, topic: &Topic, place: usize, asked_ns: u64) -> bool {
         let until_ns = self.settle_ns + asked_ns.saturating_sub(self.settle_ns) / 2;
-        let entries = topic.log().map_or(&[][..], |entries| entries);
+        let entries = topic.log().unwrap_or_default();
         // Later entries were known later, so the earliest of all is when the first one was known.
         let rest: FastSet<&Value> = entries.iter().skip(place).map(|entry| &entry.value).collect();
         let acked = topic.messages.iter().filter(|(value, _)| rest.contains(*value));
@@ -299,7 +298,7 @@ fn kept_length(history: &History, topic: &Topic, most: usize) -> bool {
 fn is_unsent(history: &History, topic: &Topic, later: &FastMap<&Value, &Message>) -> bool {
     let settle_ns = history.phase_began_ns(Phase::Settle).unwrap_or(0);
     topic.subscriptions.values().any(|subscription| {
-        let Some(confirmed_ns) = subscription.op.and_then(|op| op.returned_ns) else { return false };
+        let Some(confirmed_ns) = subscription.op.and_then(|op| op.returned_ns()) else { return false };
         let is_owed = |message: &&Message| {
             message.asked_ns().is_some_and(|ns| ns > confirmed_ns)
                 && message.acked_ns().is_some_and(|ns| ns < settle_ns)

@@ -74,7 +74,7 @@ struct LogIndex<'h> {
 impl<'h> LogIndex<'h> {
     fn of(topic: &Topic<'h>, limit: Option<usize>) -> Self {
         let (mut at, mut repeated) = (FastMap::default(), FastSet::default());
-        let entries = topic.log().map_or(&[][..], |entries| entries);
+        let entries = topic.log().unwrap_or_default();
         for (place, entry) in entries.iter().enumerate() {
             if *at.entry(&entry.value).or_insert(place) != place {
                 repeated.insert(&entry.value);
@@ -147,7 +147,7 @@ impl<'h, T: Copy> SequenceCheck<'h, T> {
 
 /// Checks one answer: contiguous, ordered, without duplicates, and only messages that are in the log.
 fn answer(facts: &Logs, topic: &Topic, op: &Op, log: &LogIndex, anomalies: &mut Vec<LogAnomaly>) {
-    let Some(entries) = &op.entries else { return };
+    let Some(entries) = op.entries() else { return };
     let is_final = Some(op.index) == log.final_op;
     let mut seen: FastMap<&Value, usize> = FastMap::default();
     let mut sequence = SequenceCheck::new(log);
@@ -274,9 +274,9 @@ fn losses(
 fn differences(facts: &Logs, topic: &Topic, judged: &mut LogFindings, anomalies: &mut Vec<LogAnomaly>) {
     let Some(reference) = topic.reference else { return };
     let none = Vec::new();
-    let longest = reference.entries.as_deref().unwrap_or(&none);
+    let longest = reference.entries().unwrap_or(&none);
     for (node, op) in &topic.finals {
-        let entries = op.entries.as_deref().unwrap_or(&none);
+        let entries = op.entries().unwrap_or(&none);
         let is_limited = facts.limit == Some(longest.len()) && entries.len() == longest.len();
         let [begin, skipped] = if is_limited { shifted([reference, op]) } else { [0, 0] };
         // A node that lost the beginning of its log looks the same as one that shows a later part of it.
@@ -361,7 +361,7 @@ fn ends(
 ) {
     let (Some(op), Some(shown)) = (subscription.op, topic.reference) else { return };
     let entries = log.entries;
-    let Some(confirmed_ns) = op.returned_ns else { return };
+    let Some(confirmed_ns) = op.returned_ns() else { return };
     let owed = |place: &usize| {
         let value = &entries[*place].value;
         let asked_ns = topic.messages.get(value).and_then(super::facts::Message::asked_ns);

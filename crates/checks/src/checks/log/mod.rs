@@ -157,5 +157,5 @@ fn stats(facts: &Logs) -> Map<String, Json> {
 fn wait(facts: &Logs, began_ns: u64) -> Option<u64> {
     let messages = facts.topics.iter().flat_map(|topic| topic.messages.values());
     let acks = messages.flat_map(|message| &message.ops).filter(|op| op.is_ok() && op.invoked_ns >= began_ns);
-    acks.filter_map(|op| op.returned_ns).min().map(|next_ns| (next_ns - began_ns) / 1_000_000)
+    acks.filter_map(|op| op.returned_ns()).min().map(|next_ns| (next_ns - began_ns) / 1_000_000)
 }

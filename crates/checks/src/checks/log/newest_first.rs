@@ -1,11 +1,10 @@
 //! Logs that show their newest entry first, such as a feed.
 
 use std::collections::BTreeMap;
-use std::sync::Arc;
 
 use super::facts::{Logs, Topic};
 use histories::history::hash::FastSet;
-use histories::history::{Entry, History, Value};
+use histories::history::{Entry, History, Op, Value};
 
 /// Minimum number of out-of-order messages to infer reversal without offsets: a single swap is a bug.
 const SYSTEMATIC: usize = 10;
@@ -38,9 +37,7 @@ pub fn reversed(facts: &Logs) -> Option<History> {
     let is_habit = !swapped.is_empty() && (have_offsets || swapped.len() >= SYSTEMATIC);
     (is_habit && pairs.values().all(|[up, down]| down > up)).then(|| {
         let mut history = facts.history.clone();
-        for entries in history.ops.iter_mut().filter_map(|op| op.entries.as_mut()) {
-            *entries = Arc::new(entries.iter().rev().cloned().collect());
-        }
+        history.ops.iter_mut().filter_map(Op::entries_mut).for_each(|entries| entries.reverse());
         history
     })
 }

@@ -113,7 +113,7 @@ impl MessageFinding<Logs<'_>> for LogViolation {
 
 /// When an operation was answered or a delivery came, ns.
 fn shown_ns(facts: &Logs, event: u64) -> Option<u64> {
-    let of_op = facts.history.op(event).map(|op| op.returned_ns.unwrap_or(op.invoked_ns));
+    let of_op = facts.history.op(event).map(|op| op.returned_ns().unwrap_or(op.invoked_ns));
     of_op.or_else(|| Some(facts.history.delivery(event)?.time_ns))
 }
 
@@ -296,8 +296,7 @@ impl LogViolation {
                 )
             }
             LogAnomaly::Silent { op } => {
-                let error =
-                    facts.history.op(*op).and_then(|op| op.error.as_deref()).unwrap_or("no answer came");
+                let error = facts.history.op(*op).and_then(|op| op.error()).unwrap_or("no answer came");
                 format!("{node} never told its log after the heal: {error}.")
             }
             LogAnomaly::SentTwice { value, deliveries } => format!(

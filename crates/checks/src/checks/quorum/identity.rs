@@ -99,7 +99,7 @@ fn is_clock(facts: &Facts) -> bool {
 /// Whether one node took both writes at the same time, and nothing excuses equal versions.
 fn are_rivals(facts: &Facts, first: &Write, second: &Write) -> bool {
     let until_ns = first.acked_ns().max(second.acked_ns());
-    let term = |write: &Write| write.op.claim.as_ref().and_then(|claim| claim.term);
+    let term = |write: &Write| write.op.claim().and_then(|claim| claim.term);
     first.op.value != second.op.value
         && first.node == second.node
         && second.op.invoked_ns < first.acked_ns()

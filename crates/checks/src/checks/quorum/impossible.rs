@@ -31,11 +31,11 @@ pub fn judge(
     let mut counts = ClaimCounts::default();
     for (id, write) in (0..).zip(&facts.writes) {
         let op = write.op;
-        let (Some(returned_ns), Some(node)) = (op.returned_ns, reach.find(facts.node_name(write.node)))
+        let (Some(returned_ns), Some(node)) = (op.returned_ns(), reach.find(facts.node_name(write.node)))
         else {
             continue;
         };
-        let (achieved, acks) = op.claim.as_ref().map_or((None, None), |claim| (claim.achieved, claim.acks));
+        let (achieved, acks) = op.claim().map_or((None, None), |claim| (claim.achieved, claim.acks));
         let met = match (achieved, acks) {
             (Some(true), _) => true,
             (None, None) => op.is_ok(),

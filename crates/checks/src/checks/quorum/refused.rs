@@ -125,7 +125,7 @@ fn all_refused(
     let mut refused: Vec<Vec<WriteId>> = vec![Vec::new(); reach.total()];
     for id in within(facts, due_ns, until_ns) {
         let write = facts.write(id);
-        let ended = write.op.returned_ns.is_some_and(|returned_ns| returned_ns <= until_ns);
+        let ended = write.op.returned_ns().is_some_and(|returned_ns| returned_ns <= until_ns);
         let understood = !facts.history.not_understood.contains_key(&write.op.index);
         if let Some(node) = reach.find(facts.node_name(write.node)).filter(|_| ended && understood) {
             refused[node].push(id);
@@ -135,7 +135,7 @@ fn all_refused(
         let Some((from_ns, to_ns)) = answers.led(node, due_ns, until_ns) else { continue };
         let during = |id: &&WriteId| {
             let op = facts.write(**id).op;
-            op.invoked_ns > from_ns && op.returned_ns.is_some_and(|returned_ns| returned_ns < to_ns)
+            op.invoked_ns > from_ns && op.returned_ns().is_some_and(|returned_ns| returned_ns < to_ns)
         };
         let ids: Vec<WriteId> = refused[node].iter().filter(during).take(MIN_WRITES).copied().collect();
         if to_ns - from_ns >= MIN_NS && ids.len() == MIN_WRITES {

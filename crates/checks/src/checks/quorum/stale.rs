@@ -137,7 +137,7 @@ pub fn why_outranked(facts: &Facts, older: Option<WriteId>, newer: WriteId) -> C
     let Some(older) = older.map(|older| facts.write(older)) else { return Cause::none() };
     let newer = facts.write(newer);
     let fell = older.stamp.zip(newer.stamp).filter(|(before, after)| after.is_below(*before));
-    let term = |write: &Write| write.op.claim.as_ref()?.term;
+    let term = |write: &Write| write.op.claim()?.term;
     let terms = term(older).zip(term(newer));
     Cause::of(fell, |(before, after)| {
         format!(

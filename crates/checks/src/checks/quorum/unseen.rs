@@ -43,5 +43,5 @@ fn unjudged_after(history: &History, facts: &Facts, kill: &Fault) -> Option<usiz
     }
     let acknowledged = facts.writes.iter().filter(|write| write.acked_by_quorum()).map(|write| write.op);
     let later = acknowledged.filter(|op| op.invoked_ns > kill.began_ns + FOUND_WITHIN_NS);
-    Some(later.filter(|op| op.returned_ns < Some(found_ns)).count())
+    Some(later.filter(|op| op.returned_ns() < Some(found_ns)).count())
 }

@@ -80,7 +80,7 @@ impl Finding for QuorumViolation {
 fn impossible(facts: &Facts, id: WriteId, claimed: u64, by_count: bool, others: &[String]) -> Description {
     let write = facts.write(id);
     let node = facts.node_name(write.node);
-    let returned_ns = write.op.returned_ns.unwrap_or(write.op.invoked_ns);
+    let returned_ns = write.op.returned_ns().unwrap_or(write.op.invoked_ns);
     let says = match by_count {
         true => format!("The answer says that {claimed} replicas hold it"),
         false => format!("So {claimed} replicas must hold it (W = {claimed})"),
@@ -107,7 +107,7 @@ fn impossible(facts: &Facts, id: WriteId, claimed: u64, by_count: bool, others: 
 /// The number of a node's acknowledgements, if all of them claim the same number of copies.
 fn always_claims(facts: &Facts, node: NodeId, claimed: u64) -> Option<usize> {
     let own = facts.writes.iter().filter(|write| write.node == node && write.acked());
-    let mut claims = own.filter_map(|write| write.op.claim.as_ref()?.acks);
+    let mut claims = own.filter_map(|write| write.op.claim()?.acks);
     let count = claims.clone().count();
     (count >= MIN_ANSWERS && claims.all(|acks| acks == claimed)).then_some(count)
 }
@@ -261,8 +261,7 @@ fn none_claimed_to_lead(facts: &Facts, group: &[String], from_ns: u64, to_ns: u6
     group.iter().all(|node| {
         let own = facts.history.ops.iter().filter(|op| op.node.as_deref() == Some(node));
         let said = own.filter(|op| op.invoked_ns >= from_ns && op.end_ns() <= to_ns);
-        let mut claims =
-            said.filter_map(|op| op.claim.as_ref()).filter(|claim| claim.role.is_some()).peekable();
+        let mut claims = said.filter_map(|op| op.claim()).filter(|claim| claim.role.is_some()).peekable();
         claims.peek().is_some() && !claims.any(|claim| claim.leads())
     })
 }

@@ -31,7 +31,7 @@ pub(super) fn of(run: &Run, node: &str, loss: &Fault) -> Option<Violation> {
     let is_refused = |op: &&Op| !op.is_ok();
     let unreadable =
         last_reads.into_values().filter(is_refused).find_map(|read| Some((read, acknowledged(read)?)));
-    let said = |op: &Op| without_escapes(op.error.as_deref().unwrap_or("no answer"));
+    let said = |op: &Op| without_escapes(op.error().unwrap_or("no answer"));
     let (kind, ops, key, what) = match (unreadable, writes.last()) {
         (Some((read, write)), _) => {
             let whole = || "what it holds".to_owned();

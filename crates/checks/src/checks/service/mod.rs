@@ -108,7 +108,7 @@ fn judge<'h>(run: &Run<'h>, service: &Service, proofs: &mut Proofs<'h>) -> Vec<&
         owed.retain(|op| {
             windows.iter().any(|window| {
                 window.from_ns.saturating_add(within_ns) <= op.invoked_ns
-                    && op.returned_ns <= Some(window.until_ns)
+                    && op.returned_ns() <= Some(window.until_ns)
                     && op.node.as_deref().is_none_or(|node| has(window, node))
             })
         });
@@ -172,9 +172,9 @@ fn judge_outages<'h>(
     let is_inside = |op: &&Op| op.node.as_deref().is_none_or(|node| group.contains(&node));
     let asked = ops[ops.partition_point(|op| op.invoked_ns < window.from_ns)..].iter().copied();
     let asked = asked.take_while(|op| op.invoked_ns < window.until_ns);
-    let asked = asked.filter(|op| op.returned_ns.is_some_and(|ns| ns <= window.until_ns));
+    let asked = asked.filter(|op| op.returned_ns().is_some_and(|ns| ns <= window.until_ns));
     let (served, failed): (Vec<&Op>, Vec<&Op>) = asked.partition(|op| may_end_so(run, op));
-    let served_ns = histories::sorted(served.into_iter().filter(is_inside).filter_map(|op| op.returned_ns));
+    let served_ns = histories::sorted(served.into_iter().filter(is_inside).filter_map(|op| op.returned_ns()));
     let is_open = served_ns.is_empty() && failed.iter().any(|op| op.invoked_ns - window.from_ns > within_ns);
     let edges: Vec<u64> = [window.from_ns].into_iter().chain(served_ns).chain([window.until_ns]).collect();
     for (from_ns, until_ns) in edges.windows(2).map(|it| (it[0], it[1])).filter(|it| it.1 - it.0 > within_ns)
@@ -182,7 +182,7 @@ fn judge_outages<'h>(
         let due_ns = from_ns.saturating_add(history.allowed_ns(within_ns, from_ns, until_ns));
         let later = &failed[failed.partition_point(|op| op.invoked_ns <= due_ns)..];
         let overdue = later.iter().copied().take_while(|op| op.invoked_ns < until_ns);
-        let overdue = overdue.filter(|op| op.returned_ns < Some(until_ns)).filter(is_inside);
+        let overdue = overdue.filter(|op| op.returned_ns() < Some(until_ns)).filter(is_inside);
         let at_each = group.iter().map(|name| overdue.clone().find(|op| node(op) == *name)).collect();
         let at_leader = || Some(vec![overdue.clone().find(|op| leads(run, op))?]);
         let story = format!(
@@ -209,7 +209,7 @@ fn leads(run: &Run, op: &Op) -> bool {
     let earlier = &run.history.ops[..run.history.ops.partition_point(|it| it.index < op.index)];
     let status = || earlier.iter().rfind(|it| &*it.f == "status" && it.node == op.node);
     op.node.as_deref().is_none_or(|node| run.history.promises.leader.as_deref() == Some(node))
-        || status().is_some_and(|it| it.is_ok() && it.claim.as_ref().is_some_and(|claim| claim.leads()))
+        || status().is_some_and(|it| it.is_ok() && it.claim().is_some_and(|claim| claim.leads()))
 }
 
 /// What a node still fails when its time to recover is over. Whatever else it has not served leaves the evidence open.
@@ -222,7 +222,7 @@ fn judge_finals<'h>(run: &Run<'h>, duty: &Duty, proofs: &mut Proofs<'h>) {
     }
     let heal_ns = main_phase(run.history).end.saturating_add(recovery_ns(run.history));
     for (who, op) in finals::of(run).into_iter().filter_map(|(who, last)| Some((who, last.err()?))) {
-        let ended_ns = op.returned_ns.unwrap_or(0);
+        let ended_ns = op.returned_ns().unwrap_or(0);
         let is_overdue = ended_ns >= heal_ns && duty.holds(op.node.as_deref(), ended_ns, ended_ns).is_some();
         // A node that names the leader works, and only its route is missing.
         if is_overdue && !may_end_so(run, op) && !(who.is_some() && refers(op)) {
@@ -268,6 +268,6 @@ fn load_of(history: &History) -> Vec<&Op> {
 }
 
 fn failure(op: &Op) -> String {
-    let error = op.error.as_deref().unwrap_or("no answer");
+    let error = op.error().unwrap_or("no answer");
     format!("The `{}` to {} at {} ended with: {error}", performed(op), node(op), at(op.invoked_ns))
 }

@@ -70,7 +70,7 @@ fn served(run: &Run) -> CheckResult {
     let (history, load, mut proofs) = (run.history, load_of(run.history), Proofs::new(run.history));
     let duty = Duty::of(run, &Service::default(), RECOVERS_NS);
     let is_owed =
-        |op: &Op| op.returned_ns.and_then(|ns| duty.holds(op.node.as_deref(), op.invoked_ns, ns)).is_some();
+        |op: &Op| op.returned_ns().and_then(|ns| duty.holds(op.node.as_deref(), op.invoked_ns, ns)).is_some();
     // The rest of a load that was ended early, as by `--fail-fast`, might have had a success.
     let has = |phase| history.phase_began_ns(phase).is_some();
     let is_whole = !has(Phase::Main) || has(Phase::Settle) || run.history.declared.crash_state;
@@ -94,11 +94,11 @@ fn served(run: &Run) -> CheckResult {
     // Requests wait behind the backlog of a starved node.
     let is_catching_up =
         !history.starved.is_empty() && history.settled.is_some_and(|end| end.how == Agreement::Moving);
-    let answered = history.ops.iter().filter(|op| op.is_load() && op.returned_ns.is_some());
+    let answered = history.ops.iter().filter(|op| op.is_load() && op.returned_ns().is_some());
     for (node, ops) in grouped(answered, |op| Some(node(op))) {
         let waiting = ops.iter().rev().take_while(|op| !op.is_ok() && has_waited(op) && is_owed(op)).count();
         let [first, .., last] = ops[ops.len() - waiting..] else { continue };
-        let (from_ns, to_ns) = (first.invoked_ns, last.returned_ns.unwrap_or(0));
+        let (from_ns, to_ns) = (first.invoked_ns, last.returned_ns().unwrap_or(0));
         let story = format!(
             "From {} to the end, for {}, {node} left all its {waiting} requests waiting",
             at(from_ns),
@@ -145,7 +145,7 @@ fn local_writes(run: &Run) -> CheckResult {
     let disks = history.faults.iter().filter(|fault| Harm::of(&fault.f) == Some(Harm::FailsDisk));
     let until_ns = disks.map(|fault| fault.began_ns).min().unwrap_or(u64::MAX);
     let owed = facts.writes.iter().filter(is_owed).map(|write| write.op);
-    let owed: Vec<&Op> = owed.filter(|op| op.returned_ns.is_some_and(|ns| ns < until_ns)).collect();
+    let owed: Vec<&Op> = owed.filter(|op| op.returned_ns().is_some_and(|ns| ns < until_ns)).collect();
     if owed.is_empty() {
         return CheckResult::unknown(
             "no write came while a peer was away; that needs a `partition`, `kill` or `pause`",
@@ -160,7 +160,8 @@ fn all_served<'h>(run: &Run<'h>, load: &[&'h Op]) -> CheckResult {
     let (owed, mut proofs) =
         (Duty::of(run, &service, 0).owed(load.iter().copied()), Proofs::new(run.history));
     judge_each(run, (&owed, 0.0), |op| !op.is_ok(), ("unserved", "although their nodes ran"), &mut proofs);
-    let failed = |ops: &[&Op]| ops.iter().filter(|op| !op.is_ok() && op.returned_ns.is_some()).count() as u64;
+    let failed =
+        |ops: &[&Op]| ops.iter().filter(|op| !op.is_ok() && op.returned_ns().is_some()).count() as u64;
     let (violations_total, excused) = (failed(&owed), failed(load) - failed(&owed));
     CheckResult { violations_total, excused, ..conclude(run, proofs, load) }
 }

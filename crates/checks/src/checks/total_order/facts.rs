@@ -91,7 +91,7 @@ impl Sequence<'_> {
 
     /// Whether it delivered a message that it was given after `op`.
     pub fn went_on_after(&self, op: &Op) -> bool {
-        op.returned_ns.is_some_and(|returned_ns| returned_ns < self.last_own_ns)
+        op.returned_ns().is_some_and(|returned_ns| returned_ns < self.last_own_ns)
     }
 
     /// Whether its first delivery must be the group's first.
@@ -289,7 +289,7 @@ impl<'h> Broadcasts<'h> {
 
     fn sent_by(&self, node: &str, life: usize) -> Vec<(MessageId, &'h Op)> {
         let here = |op: &&Op| {
-            let returned_ns = op.returned_ns.unwrap_or(u64::MAX);
+            let returned_ns = op.returned_ns().unwrap_or(u64::MAX);
             op.node.as_deref() == Some(node)
                 && self.history.life_at(node, op.invoked_ns) == life
                 && self.history.life_at(node, returned_ns) == life

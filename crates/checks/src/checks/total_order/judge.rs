@@ -248,13 +248,13 @@ pub fn fifo(facts: &Broadcasts, process: ProcessId, found: &mut Vec<OrderViolati
     let here = &facts.sequences[process];
     for sender in &facts.sequences {
         let mut by_return = sender.sent.clone();
-        by_return.sort_by_key(|(_, op)| op.returned_ns);
+        by_return.sort_by_key(|(_, op)| op.returned_ns());
         let mut next = 0;
         // Of the messages handed over so far, the one that this process delivered last.
         let mut latest: Option<(usize, MessageId)> = None;
         for (id, op) in &sender.sent {
             while let Some((earlier, before)) = by_return.get(next)
-                && before.returned_ns.is_some_and(|returned_ns| returned_ns < op.invoked_ns)
+                && before.returned_ns().is_some_and(|returned_ns| returned_ns < op.invoked_ns)
             {
                 if let Some(&place) = here.place.get(earlier)
                     && latest.is_none_or(|(known, _)| known < place)

@@ -115,7 +115,7 @@ impl<'h> Stream<'h> {
 
     /// Whether `write` was sent after it was confirmed.
     pub fn precedes(&self, write: &Write) -> bool {
-        self.confirmed.and_then(|op| op.end_index).is_some_and(|confirmed| confirmed < write.op.index)
+        self.confirmed.and_then(|op| op.end_index()).is_some_and(|confirmed| confirmed < write.op.index)
     }
 }
 
@@ -205,7 +205,7 @@ impl<'h> Key<'h> {
             (earlier.is_repeated, earlier.done, self.has_untold) = (true, None, true);
             return;
         }
-        let acked = op.end_index.filter(|_| op.is_ok());
+        let acked = op.end_index().filter(|_| op.is_ok());
         let done = acked.map(|index| Done { index, ns: op.end_ns(), proof: op.index });
         self.writes.push(Write { value, op, done, placed: None, seen: Vec::new(), is_repeated: false });
     }

@@ -37,13 +37,12 @@ impl<'h> Answers<'h> {
         let prompt_ns = elect_ns.map_or(PROMPT_NS, |elect_ns| PROMPT_NS.min(elect_ns / PROMPT_PART));
         for op in &history.ops {
             let Some(node) = op.node.as_deref().and_then(|node| reach.find(node)) else { continue };
-            let Some(returned_ns) = op.returned_ns else { continue };
+            let Some(returned_ns) = op.returned_ns() else { continue };
             // A refusal with a claim came from the node; one without may mean that the node was down.
-            let answered = op.is_ok() || op.claim.is_some();
+            let answered = op.is_ok() || op.claim().is_some();
             let prompt = answered && returned_ns - op.invoked_ns <= prompt_ns;
-            let tells = &*op.f == "status"
-                && op.is_ok()
-                && op.claim.as_ref().is_some_and(|claim| claim.role.is_some());
+            let tells =
+                &*op.f == "status" && op.is_ok() && op.claim().is_some_and(|claim| claim.role.is_some());
             if prompt {
                 answers.prompt_answers[node].push(returned_ns);
             }
@@ -105,7 +104,7 @@ impl<'h> Answers<'h> {
     pub fn led(&self, node: usize, from_ns: u64, to_ns: u64) -> Option<(u64, u64)> {
         let statuses = self.statuses(node, from_ns, to_ns);
         let (first, last) = (statuses.first()?, statuses.last()?);
-        let term = |op: &Op| op.claim.as_ref().and_then(|claim| claim.term);
+        let term = |op: &Op| op.claim().and_then(|claim| claim.term);
         let led = statuses.iter().all(|op| leads(op)) && term(first) == term(last);
         led.then(|| (first.invoked_ns, last.end_ns()))
     }
@@ -113,5 +112,5 @@ impl<'h> Answers<'h> {
 
 /// Whether the answering node claimed to lead.
 pub fn leads(op: &Op) -> bool {
-    op.claim.as_ref().is_some_and(|claim| claim.leads())
+    op.claim().is_some_and(|claim| claim.leads())
 }

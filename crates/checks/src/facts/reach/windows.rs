@@ -94,7 +94,7 @@ pub fn is_up(history: &History, node: &str, from_ns: u64, to_ns: u64) -> bool {
 
 /// Time of the last event seen by clients, after which the harness stops the nodes.
 pub fn end_of_load(history: &History) -> u64 {
-    let last_ns = history.ops.iter().map(|op| op.returned_ns.unwrap_or(op.invoked_ns)).max().unwrap_or(0);
+    let last_ns = history.ops.iter().map(|op| op.returned_ns().unwrap_or(op.invoked_ns)).max().unwrap_or(0);
     history.phase_began_ns(Phase::Done).unwrap_or(u64::MAX).min(last_ns)
 }
 

@@ -113,7 +113,7 @@ impl Replay {
                     }
                 };
                 let mut op = translate::op(calls, call, Value::from_json(message), offset);
-                op.key = Some(log(key));
+                op.key = Some((*log(key)).into());
                 self.history.ops.push(op);
             }
             "poll" => match operands(&output, "poll") {
@@ -179,7 +179,7 @@ impl Replay {
         let (ops, mut unseen, mut lost) = (&self.history.ops, 0, BTreeSet::new());
         for send in ops {
             let (Some(key), Some(offset)) = (&send.key, offset(send.output())) else { continue };
-            let seen = self.seen.get(key);
+            let seen = self.seen.get(key.as_str());
             let next = seen.and_then(|seen| seen.range(offset..).next());
             if next.is_some_and(|(next, _)| *next == offset) {
                 continue;
@@ -190,11 +190,11 @@ impl Replay {
             }
             let found = match next {
                 Some((next, poll)) => Some(&ops[*poll])
-                    .filter(|poll| self.first_unanswered.is_none_or(|first| Some(first) > poll.end_index))
+                    .filter(|poll| self.first_unanswered.is_none_or(|first| Some(first) > poll.end_index()))
                     .map(|poll| (poll, format!("although {} returned offset {next}", node(poll)))),
                 None => self.final_poll_at_the_end_of(key).map(|poll| &ops[poll]).and_then(|poll| {
                     let story = format!("and {} has no more messages for a final poll", node(poll));
-                    (send.end_index < Some(poll.index)).then_some((poll, story))
+                    (send.end_index() < Some(poll.index)).then_some((poll, story))
                 }),
             };
             let Some((poll, how)) = found else { continue };
@@ -208,11 +208,11 @@ impl Replay {
     }
 
     /// The last poll of a final consumer of this log, unless one of them was still getting messages.
-    fn final_poll_at_the_end_of(&self, key: &Arc<str>) -> Option<usize> {
+    fn final_poll_at_the_end_of(&self, key: &str) -> Option<usize> {
         let consumers = self.consumers.values().filter(|consumer| consumer.positions.contains_key(key));
         let mut polls = consumers.filter_map(|consumer| consumer.last.as_ref());
         let latest = polls.clone().map(|(poll, _)| *poll).max();
-        latest.filter(|_| polls.all(|(_, with_messages)| !with_messages.contains(key)))
+        latest.filter(|_| polls.all(|(_, with_messages)| with_messages.iter().all(|it| **it != *key)))
     }
 
     fn has_caught_up_unrecorded(&self, calls: &Calls) -> bool {

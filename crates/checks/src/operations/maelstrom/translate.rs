@@ -1,32 +1,14 @@
 //! From a call to an operation of a run, and from the result of a run back.
 
-use std::sync::Arc;
-
 use crate::plain::{PlainResult, PlainViolation};
 use crate::{CheckResult, Violation};
-use histories::history::calls::{Call, Calls, OPEN};
+use histories::history::calls::{Call, Calls};
 use histories::history::{Op, Outcome, Value};
 
 /// Positions stand for times, and the node is known only by its client.
 pub(super) fn op(calls: &Calls, call: &Call, input: Value, output: Value) -> Op {
-    let end = (call.ret != OPEN).then_some(u64::from(call.ret));
-    let mut op = Op {
-        index: call.invoke.into(),
-        end_index: end,
-        process: call.process.into(),
-        f: Arc::clone(&calls.functions[usize::from(call.f)]),
-        key: None,
-        value: input,
-        node: Some(format!("p{}'s node", call.process).into()),
-        version: None,
-        invoked_ns: call.invoke.into(),
-        returned_ns: end,
-        outcome: call.outcome,
-        error: None,
-        snapshot: None,
-        claim: None,
-        entries: None,
-    };
+    let mut op = calls.operation(call, 1);
+    (op.value, op.node) = (input, Some(format!("p{}'s node", call.process).into()));
     if call.outcome == Outcome::Ok {
         op.succeed(output);
     }

@@ -382,7 +382,7 @@ impl<'h> Record<'h> {
     /// When `node` returned `value` for the key, in ns.
     fn shown(&self, node: &str, value: &str) -> Vec<u64> {
         let shows = |op: &&'h Op| {
-            let held = op.snapshot.as_ref().and_then(|held| held.get(self.key)).map(|held| &held.value);
+            let held = op.snapshot().and_then(|held| held.get(self.key)).map(|held| &held.value);
             let read = (&*op.f == "read" && op.key.as_deref() == Some(self.key)).then_some(&op.value);
             op.is_ok()
                 && op.node.as_deref() == Some(node)

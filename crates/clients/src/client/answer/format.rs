@@ -14,10 +14,10 @@ use super::{Answer, Purpose, ValueKind, beginning, number_of, quote, text_of, to
 use crate::client::fields;
 use crate::client::lines::MessagePattern;
 use crate::client::metadata::Metadata;
-use histories::history::model::Held;
+use histories::history::Held;
 use histories::history::refused::UNCOMMITTED;
 use histories::history::spelling::siblings;
-use histories::history::{Entry, Outcome, Value, Version};
+use histories::history::{Entry, Name, Outcome, Value, Version};
 use loads::Step;
 
 /// The most entries of a log that are recorded although they are not committed.
@@ -292,10 +292,10 @@ impl AnswerFormat {
     fn version(&self, json: Option<&Json<'_>>, text: Option<&str>) -> Option<Version> {
         let found = |found: Cow<'_, Json>| match &*found {
             Json::Str(text) => Version::from_text(text),
-            other => Some(Version { ts: number_of(other)?, origin: Arc::default() }),
+            other => Some(Version { ts: number_of(other)?, origin: Name::EMPTY }),
         };
         let Version { ts, origin: beside } = find(&self.ts, json, text).find_map(found)?;
-        let origin: Option<Arc<str>> =
+        let origin: Option<Name> =
             find(&self.origin, json, text).find_map(|found| text_of(&found).map(|text| text.as_ref().into()));
         match origin {
             Some(origin) => Some(Version { ts, origin }),

@@ -1,7 +1,6 @@
 //! The lines that a client program reads, and the meaning of those that it prints.
 
 use std::collections::BTreeMap;
-use std::sync::Arc;
 
 use serde::Serialize;
 use serde_json::Value as Json;
@@ -10,7 +9,7 @@ use crate::client::answer::{Answer, Purpose};
 use crate::client::performing::MAX_SNAPSHOT_BYTES;
 use crate::client::protocol::Operation;
 use crate::client::request::Request;
-use histories::history::{Claim, Entry, Number, Outcome, Value, Version};
+use histories::history::{Claim, Entry, Name, Number, Outcome, Value, Version};
 use loads::{OpSpec, Shape, custom};
 use network::wide;
 
@@ -283,7 +282,7 @@ fn version(json: &Json) -> Option<Version> {
     match json {
         Json::Object(_) => Version::from_json(json),
         Json::String(text) => Version::from_text(text),
-        other => Some(Version { ts: Number::from_json(other)?, origin: Arc::default() }),
+        other => Some(Version { ts: Number::from_json(other)?, origin: Name::EMPTY }),
     }
 }
 

@@ -11,7 +11,7 @@ use super::reading::OtherReading;
 use super::steps::{steps, with_reads_of_nil};
 use super::tuples::Tuples;
 use crate::history::calls::{Call, Calls, OPEN, ValueId};
-use crate::history::model::{returns_input, single_copy_name};
+use crate::history::op::{returns_input, single_copy_name};
 use crate::history::open::{Invoked, OpenOps, Unpaired};
 use crate::history::syntax::error::{counted, printable};
 use crate::history::syntax::recent::Recent;

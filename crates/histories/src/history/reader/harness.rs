@@ -1,12 +1,11 @@
 //! The events of the harness: the run and its phases, the processes of nodes, and faults.
 
-use std::sync::Arc;
-
 use serde::Deserialize as _;
 use serde_json::{Value as Json, json};
 
 use super::line::{Names, RunLine};
 use super::problem::Problem;
+use crate::history::Name;
 use crate::history::assertion::{self, Gap, Sighting};
 use crate::history::contract::Settled;
 use crate::history::ending::{self, Ending};
@@ -53,19 +52,13 @@ pub(super) fn add(history: &mut History, names: &mut Names, line: &RunLine) -> R
             if f == "run" && value.get("fault").is_none() {
                 history.declared = Declared::deserialize(&value).unwrap_or_default();
             }
-            return event(f, value)?.map_or(Ok(()), |event| add_event(history, names, line, event, node));
+            return event(f, value)?.map_or(Ok(()), |event| add_event(history, line, event, node));
         }
     }
     Ok(())
 }
 
-fn add_event(
-    history: &mut History,
-    names: &mut Names,
-    line: &RunLine,
-    event: Event,
-    node: Option<Arc<str>>,
-) -> Result<(), Problem> {
+fn add_event(history: &mut History, line: &RunLine, event: Event, node: Option<Name>) -> Result<(), Problem> {
     let time = line.time;
     match (event, node) {
         (Event::Run(run), _) => (history.contract, history.asked) = (run.contract, run.checks),
@@ -73,7 +66,7 @@ fn add_event(
         (Event::Converged { ms }, _) => history.converged_ms = Some(ms),
         (Event::Settled(settled), _) => history.settled = Some(settled),
         (Event::Bypass { from, to, seen }, _) => {
-            let [from, to] = [from, to].map(|node| names.of(&node));
+            let [from, to] = [from, to].map(Name::from);
             history.bypasses.push((from, to, seen));
         }
         (Event::Starved { waited_ms, watched_ms }, node) => {
@@ -105,7 +98,7 @@ fn add_event(
                 life.signal.get_or_insert(libc::SIGKILL);
             }
         }
-        (Event::Fault { f, value }, _) => fault(history, names, &f, *value, time),
+        (Event::Fault { f, value }, _) => fault(history, &f, *value, time),
         (_, None) => {
             return Err(Problem::Field {
                 field: "node",
@@ -119,7 +112,7 @@ fn add_event(
 }
 
 /// The process of `node` that ended.
-fn ended_life(history: &mut History, node: Arc<str>, pid: Option<u64>) -> &mut Life {
+fn ended_life(history: &mut History, node: Name, pid: Option<u64>) -> &mut Life {
     let lives = history.lives.entry(node).or_default();
     // If it was killed for exceeding a limit, its end was already recorded.
     let open = |life: &Life| life.ended_ns.is_none() || life.limit.is_some();
@@ -132,14 +125,14 @@ fn ended_life(history: &mut History, node: Arc<str>, pid: Option<u64>) -> &mut L
     &mut lives[ended]
 }
 
-fn fault(history: &mut History, names: &mut Names, f: &str, change: FaultChange, time: u64) {
+fn fault(history: &mut History, f: &str, change: FaultChange, time: u64) {
     let FaultChange { fault: id, edge, target, label, took_effect, evidence } = change;
     let took_effect = took_effect.unwrap_or(false);
     if edge == Edge::Begin {
         let fault = Fault {
             id,
-            f: names.of(f),
-            target: target.iter().map(|node| names.of(node)).collect(),
+            f: Name::new(f),
+            target: target.iter().map(|node| Name::new(node)).collect(),
             label: if label.is_empty() { f.to_owned() } else { label },
             began_ns: time,
             ended_ns: None,

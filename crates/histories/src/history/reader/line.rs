@@ -1,57 +1,29 @@
 //! One line of a run's history, whose members must have the types that the recorder gives them.
 
 use std::borrow::Cow;
-use std::sync::Arc;
 
 use super::problem::Problem;
-use crate::history::hash::FastMap;
-use crate::history::model::Outcome;
 use crate::history::syntax::error::{ParseError, printable};
 use crate::history::syntax::json::{Cursor, Token};
 use crate::history::syntax::limits::Size;
 use crate::history::syntax::line::Line;
 use crate::history::syntax::recent::Recent;
 use crate::history::syntax::strings::text;
+use crate::history::{Name, Outcome};
 
-/// Keys, nodes, functions and errors, each stored once.
+/// A cache of the names that events repeat.
 #[derive(Default)]
-pub(super) struct Names {
-    all: Vec<Arc<str>>,
-    places: FastMap<Arc<str>, u32>,
-    recent: Recent,
-}
+pub(super) struct Names(Recent<Name>);
 
 impl Names {
-    pub(super) fn of(&mut self, name: &str) -> Arc<str> {
-        let place = place(&mut self.all, &mut self.places, name);
-        Arc::clone(&self.all[place as usize])
-    }
-
     /// `None` if it is no string.
     #[inline]
-    pub(super) fn of_token(&mut self, name: Token<'_>) -> Option<&Arc<str>> {
-        let Names { all, places, recent } = self;
-        let place = match name {
-            Token::Plain(name) => recent.id(name, || place(all, places, &text(name))),
-            other => place(all, places, &other.as_text()?),
-        };
-        Some(&all[place as usize])
+    pub(super) fn of_token(&mut self, name: Token<'_>) -> Option<Name> {
+        match name {
+            Token::Plain(name) => Some(self.0.id(name, || Name::new(&text(name)))),
+            other => Some(Name::new(&other.as_text()?)),
+        }
     }
-
-    /// A number that only equal names have in common. It is never 0.
-    pub(super) fn id(name: &Arc<str>) -> usize {
-        Arc::as_ptr(name).addr()
-    }
-}
-
-/// The place of `name` in `all`, to which it is added if it is new.
-fn place(all: &mut Vec<Arc<str>>, places: &mut FastMap<Arc<str>, u32>, name: &str) -> u32 {
-    places.get(name).copied().unwrap_or_else(|| {
-        let (new, place) = (Arc::<str>::from(name), all.len() as u32);
-        places.insert(Arc::clone(&new), place);
-        all.push(new);
-        place
-    })
 }
 
 /// Parses `text` into `members`.
@@ -105,7 +77,7 @@ pub(super) struct RunLine<'a> {
     pub(super) process: Process,
     /// `None` for an invocation.
     pub(super) outcome: Option<Outcome>,
-    pub(super) f: Arc<str>,
+    pub(super) f: Name,
 }
 
 impl<'a> RunLine<'a> {
@@ -128,7 +100,7 @@ impl<'a> RunLine<'a> {
             b"info" => Some(Outcome::Info),
             _ => return Err(invalid(text, "type", *kind, "one of `invoke`, `ok`, `fail`, `info`")),
         };
-        let f = names.of_token(*f).cloned().ok_or_else(|| invalid(text, "f", *f, "a string"))?;
+        let f = names.of_token(*f).ok_or_else(|| invalid(text, "f", *f, "a string"))?;
         Ok(RunLine { text, members, index, time, process, outcome, f })
     }
 
@@ -162,8 +134,8 @@ impl<'a> RunLine<'a> {
         field: &str,
         value: Token<'a>,
         names: &mut Names,
-    ) -> Result<Option<Arc<str>>, Problem> {
-        self.optional(field, value, "a string", |name| names.of_token(name).cloned())
+    ) -> Result<Option<Name>, Problem> {
+        self.optional(field, value, "a string", |name| names.of_token(name))
     }
 }
 

@@ -26,67 +26,86 @@ use self::operations::Operations;
 #[doc(hidden)]
 pub use self::operations::{REFUSAL, STALE_TOKEN, UNCONFIRMED};
 pub use self::problem::{MAX_LINE, Problem, ReadError};
-use super::model::{History, Op, Phase};
 use super::sent::SentWrites;
 use super::syntax::bytes::Bytes;
 use super::syntax::decode::decoded;
 use super::syntax::line::Line;
+use super::{History, Op, Phase};
 
 /// Reads the history in `path`, and the [writes that nodes sent each other](super::sent) beside it.
 pub fn read(path: &Path) -> Result<History, ReadError> {
-    let at = |problem| ReadError { file: path.into(), line: None, problem };
-    let mut file = File::open(path).map_err(|error| at(Problem::Io(error)))?;
-    let (read, sent) = std::thread::scope(|scope| {
+    with_sent(path, || {
+        let file = File::open(path).map_err(|error| ReadError {
+            file: path.into(),
+            line: None,
+            problem: Problem::Io(error),
+        })?;
+        read_from(std::io::BufReader::new(file), path)
+    })
+}
+
+/// What `read` makes of the history in `path`, with the writes beside it, which another thread reads meanwhile.
+pub(super) fn with_sent(
+    path: &Path,
+    read: impl FnOnce() -> Result<History, ReadError>,
+) -> Result<History, ReadError> {
+    std::thread::scope(|scope| {
         let beside = std::thread::Builder::new().spawn_scoped(scope, || SentWrites::beside(path));
-        let read = read_lines(&mut file, path);
-        (read, beside.ok().and_then(|thread| thread.join().ok()).unwrap_or_else(|| SentWrites::beside(path)))
-    });
-    read.map(|history| History { sent, ..history })
+        let history = read()?;
+        let sent =
+            beside.ok().and_then(|thread| thread.join().ok()).unwrap_or_else(|| SentWrites::beside(path));
+        Ok(history.with_sent(sent))
+    })
 }
 
 /// Reads a history from `source`; `name` is used in errors.
-pub fn read_from(mut source: impl BufRead, name: &Path) -> Result<History, ReadError> {
-    read_lines(&mut source, name)
-}
-
-fn read_lines(source: &mut dyn Read, name: &Path) -> Result<History, ReadError> {
-    let at = |line, problem| ReadError { file: name.into(), line: Some(line), problem };
-    let mut bytes = Bytes::new(decoded(source).map_err(|error| at(1, Problem::Io(error)))?);
-    bytes.look_ahead();
+pub fn read_from(source: impl BufRead, name: &Path) -> Result<History, ReadError> {
+    let at = |error| ReadError { file: name.into(), line: Some(1), problem: Problem::Io(error) };
     let mut reader = Reader::default();
-    loop {
-        let line = bytes.whole_line();
-        let (length, is_whole) = (line.len(), line.ends_with(b"\n"));
-        let added = reader.add(line.trim_ascii(), is_whole);
-        if let Some(error) = bytes.failed.take_if(|_| !is_whole) {
-            return Err(at(bytes.line, Problem::Io(error)));
-        }
-        if !is_whole && length as u64 >= MAX_LINE {
-            return Err(at(bytes.line, Problem::TooLong));
-        }
-        added.map_err(|problem| at(bytes.line, problem))?;
-        if !is_whole {
-            drop(bytes);
-            return Ok(reader.finish());
-        }
-        bytes.skip(length);
-        bytes.line += 1;
-    }
+    reader.read(&mut decoded(source).map_err(at)?, name)?;
+    Ok(reader.finish())
 }
 
+/// The table of a history, which grows with each line.
 #[derive(Default)]
-struct Reader {
+pub(super) struct Reader {
     history: History,
     names: Names,
     operations: Operations,
     /// The index and the time of the last event.
     last: Option<(u64, u64)>,
+    lines: u64,
 }
 
 impl Reader {
+    /// Adds the next lines. Only the last part of a history may end within one.
+    pub(super) fn read(&mut self, source: &mut dyn Read, name: &Path) -> Result<(), ReadError> {
+        let mut bytes = Bytes::new(source);
+        bytes.look_ahead();
+        loop {
+            let number = self.lines + 1;
+            let at = |problem| ReadError { file: name.into(), line: Some(number), problem };
+            let line = bytes.whole_line();
+            let (length, is_whole) = (line.len(), line.ends_with(b"\n"));
+            let added = self.add(line.trim_ascii(), is_whole);
+            if let Some(error) = bytes.failed.take_if(|_| !is_whole) {
+                return Err(at(Problem::Io(error)));
+            }
+            if !is_whole && length as u64 >= MAX_LINE {
+                return Err(at(Problem::TooLong));
+            }
+            added.map_err(at)?;
+            if !is_whole {
+                return Ok(());
+            }
+            bytes.skip(length);
+            self.lines += 1;
+        }
+    }
+
     /// Adds the event on a line, which `is_whole` if it has a line break.
     fn add(&mut self, text: &[u8], is_whole: bool) -> Result<(), Problem> {
-        let Reader { history, names, operations, last } = self;
+        let Reader { history, names, operations, last, .. } = self;
         let padding = text.iter().rev().take_while(|byte| !is_whole && **byte == 0).count();
         history.torn = padding > 0;
         let text = &text[..text.len() - padding];
@@ -118,34 +137,53 @@ impl Reader {
         }
     }
 
-    fn finish(self) -> History {
-        let Reader { mut history, names, operations, .. } = self;
-        drop(names);
-        operations.versions.finish(&mut history);
-        history.promises = history.declared.promises.clone().unwrap_or_else(|| older::promises(&history));
-        let done_ns = history.phase_began_ns(Phase::Done);
-        history
-            .suspensions
-            .retain(|suspension| done_ns.is_none_or(|done_ns| suspension.began_ns() < done_ns));
-        // The lab goes on after an ending.
-        history.ending.take_if(|_| done_ns.is_none());
-        history.unchanged_since_ns = unchanged_since_ns(&history);
-        history
+    pub(super) fn count(&self) -> usize {
+        self.history.ops.len()
     }
+
+    /// A copy of what has been read: the operations from row `first` on, the deliveries since then, and all else.
+    pub(super) fn copy(&mut self, first: usize) -> History {
+        let whole = &mut self.history;
+        let (ops, deliveries) = (std::mem::take(&mut whole.ops), std::mem::take(&mut whole.deliveries));
+        let since = ops.get(first).filter(|_| first > 0).map_or(0, |op| op.index);
+        let later = deliveries[deliveries.partition_point(|it| it.index < since)..].to_vec();
+        let mut part = History { ops: ops[first..].to_vec(), deliveries: later, ..whole.clone() };
+        (whole.ops, whole.deliveries) = (ops, deliveries);
+        self.operations.versions.apply(&mut part, first);
+        concluded(part)
+    }
+
+    pub(super) fn finish(self) -> History {
+        let Reader { mut history, operations, .. } = self;
+        history.ops.shrink_to_fit();
+        operations.versions.apply(&mut history, 0);
+        concluded(history)
+    }
+}
+
+/// Adds what follows from all events together.
+fn concluded(mut history: History) -> History {
+    older::migrate(&mut history);
+    let done_ns = history.phase_began_ns(Phase::Done);
+    history.suspensions.retain(|suspension| done_ns.is_none_or(|done_ns| suspension.began_ns() < done_ns));
+    // The lab goes on after an ending.
+    history.ending.take_if(|_| done_ns.is_none());
+    history.unchanged_since_ns = unchanged_since_ns(&history);
+    history
 }
 
 /// The time of the last snapshot before the restart of the ending, if each node held the same after it.
 fn unchanged_since_ns(history: &History) -> Option<u64> {
     let (restarted_ms, finals) = (history.ending.as_ref()?.restarted_ms?, history.final_snapshots());
     let earlier =
-        history.ops.iter().filter(|op| op.snapshot.is_some() && op.end_ns() / 1_000_000 <= restarted_ms);
+        history.ops.iter().filter(|op| op.snapshot().is_some() && op.end_ns() / 1_000_000 <= restarted_ms);
     let before: BTreeMap<_, &Op> = earlier.filter_map(|op| Some((op.node.as_ref()?, op))).collect();
     let probes = history.ops.iter().filter(|op| op.probed().is_some());
     let probed = Vec::from_iter(probes.filter_map(|op| op.key.as_ref()));
     let unchanged = finals.iter().map(|(node, after)| {
         let before = *before.get(node)?;
         let [held, holds] = [before, after]
-            .map(|op| op.snapshot.iter().flat_map(|all| all.iter()).filter(|(key, _)| !probed.contains(key)));
+            .map(|op| op.snapshot().into_iter().flatten().filter(|(key, _)| !probed.contains(key)));
         held.eq(holds).then(|| before.end_ns())
     });
     unchanged.collect::<Option<Vec<u64>>>()?.into_iter().max()

@@ -2,8 +2,7 @@
 
 use super::line::{Names, RunLine};
 use super::problem::Problem;
-use crate::history::event::Value;
-use crate::history::model::{Delivery, Entry, History, Removal, UnmatchedLine};
+use crate::history::{Delivery, Entry, History, Removal, UnmatchedLine, Value};
 
 pub(super) fn add(history: &mut History, names: &mut Names, line: &RunLine) -> Result<(), Problem> {
     let field = |field, found: String, expected| {

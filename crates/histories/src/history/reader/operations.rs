@@ -1,19 +1,19 @@
 //! The events of clients, paired into operations.
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use super::line::{Names, RunLine};
 use super::older;
 use super::problem::Problem;
-use crate::history::CUSTOM_LOAD;
-use crate::history::event::{Number, Version};
-use crate::history::model::{Claim, Entry, Held, History, MAX_NOT_UNDERSTOOD, Op, Outcome};
+use crate::history::model::MAX_NOT_UNDERSTOOD;
 use crate::history::open::{Invoked, OpenOps, Unpaired};
 use crate::history::routed::MISMATCHED;
 use crate::history::spelling::Detector;
 use crate::history::syntax::json::Token;
-use crate::history::syntax::line::Details;
+use crate::history::syntax::line::MoreMembers;
+use crate::history::{
+    Body, CUSTOM_LOAD, Claim, Details, Entry, Held, History, Name, Number, Op, Outcome, Snapshot, Version,
+};
 
 /// The member of a failed write's recorded `fields` which says that the client program may have failed it by itself.
 pub const UNCONFIRMED: &str = "/unconfirmed";
@@ -26,6 +26,9 @@ pub const STALE_TOKEN: &str = "stale-token";
 pub(super) struct Operations {
     /// Invocations that await completion, each with its index in [`History::ops`].
     pending: OpenOps<usize>,
+    /// The details of recent operations, and the last snapshot of each node, which equal ones share.
+    details: Vec<Arc<Details>>,
+    snapshots: Vec<(Option<Name>, Arc<Snapshot>)>,
     pub(super) versions: Detector,
 }
 
@@ -37,29 +40,15 @@ impl Operations {
         process: u64,
         line: &RunLine,
     ) -> Result<(), Problem> {
-        let (f, key) = (Arc::clone(&line.f), line.name("key", line.members.key, names)?);
-        let invoked =
-            Invoked { f: Names::id(&f), key: key.as_ref().map_or(0, Names::id), pending: history.ops.len() };
+        let (f, key) = (line.f, line.name("key", line.members.key, names)?);
+        let invoked = Invoked { f: id(f), key: key.map_or(0, id), pending: history.ops.len() };
         if let Err(open) = self.pending.invoke(process, invoked) {
             return Err(Problem::TwoOpen { process, f: f.to_string(), open: history.ops[open].index });
         }
-        history.ops.push(Op {
-            index: line.index,
-            end_index: None,
-            process,
-            f,
-            key,
-            value: line.members.value.to_value(),
-            node: line.name("node", line.members.node, names)?,
-            version: None,
-            invoked_ns: line.time,
-            returned_ns: None,
-            outcome: Outcome::Info,
-            error: None,
-            snapshot: None,
-            claim: None,
-            entries: None,
-        });
+        let mut op = Op::invoked(line.index, line.time, process, f);
+        (op.key, op.value, op.node) =
+            (key, line.members.value.to_value(), line.name("node", line.members.node, names)?);
+        history.ops.push(op);
         Ok(())
     }
 
@@ -71,8 +60,8 @@ impl Operations {
         line: &RunLine,
     ) -> Result<(), Problem> {
         let key = line.name("key", line.members.key, names)?;
-        let (f_id, key_id) = (Names::id(&line.f), key.as_ref().map(Names::id));
-        let place = self.pending.complete(process, Some(f_id), key_id).map_err(|why| match why {
+        let (f_id, key_id) = (id(line.f), key.map(id));
+        let row = self.pending.complete(process, Some(f_id), key_id).map_err(|why| match why {
             Unpaired::NotInvoked => {
                 Problem::NotInvoked { process, f: line.f.to_string(), kind: outcome.name() }
             }
@@ -83,52 +72,64 @@ impl Operations {
                 Problem::Mismatch { process, open: op.index, invoked, completed }
             }
         })?;
-        let (op, value) = (&mut history.ops[place], line.members.value);
-        (op.end_index, op.returned_ns, op.outcome) = (Some(line.index), Some(line.time), outcome);
+        let (op, value) = (&mut history.ops[row], line.members.value);
+        op.complete(line.index, line.time, outcome);
+        // It differs from the first node if the client was redirected.
+        let node = line.name("node", line.members.node, names)?;
+        if node.is_some() && node != op.node {
+            let first = std::mem::replace(&mut op.node, node);
+            history.asked_first.extend(first.map(|first| (op.index, first)));
+        }
         match (outcome, &*line.f, value.items()) {
-            (Outcome::Ok, "snapshot", _) => op.snapshot = Some(Arc::new(snapshot(value, names)?)),
+            (Outcome::Ok, "snapshot", _) => {
+                op.details_mut().body = Body::Snapshot(self.shared(op.node, snapshot(value, names)?));
+            }
             (Outcome::Ok, ..) if history.declared.load.as_deref() == Some(CUSTOM_LOAD) => {
                 op.succeed_as_given(value.to_value())
             }
             (Outcome::Ok, "history", Some(shown)) => {
-                op.entries = Some(Arc::new(shown.map(entry).collect::<Result<_, _>>()?));
+                op.details_mut().body = Body::Entries(shown.map(entry).collect::<Result<_, _>>()?);
             }
             (Outcome::Ok, ..) => op.succeed(value.to_value()),
             _ => {}
         }
-        // It differs from the first node if the client was redirected.
-        let node = line.name("node", line.members.node, names)?;
-        if node.is_some() && node.as_ref().map(Names::id) != op.node.as_ref().map(Names::id) {
-            let first = std::mem::replace(&mut op.node, node);
-            history.asked_first.extend(first.map(|first| (op.index, first)));
-        }
         line.members
             .details
             .as_ref()
-            .map_or(Ok(()), |details| self.add_details(history, names, place, line, details))
+            .map_or(Ok(()), |details| self.add_details(history, names, row, line, details))
     }
 
-    /// Adds what an answer has besides its value to the operation at `place`.
+    /// `held` of `node`, or an equal snapshot that is stored already: replicas that agree show the same again and again.
+    fn shared(&mut self, node: Option<Name>, held: Snapshot) -> Arc<Snapshot> {
+        let equal = self.snapshots.iter().find(|(_, known)| **known == held);
+        let held = equal.map_or_else(|| Arc::new(held), |(_, known)| Arc::clone(known));
+        self.snapshots.retain(|(other, _)| *other != node);
+        self.snapshots.push((node, Arc::clone(&held)));
+        held
+    }
+
+    /// Adds what an answer has besides its value to the operation at `row`.
     fn add_details<'a>(
         &mut self,
         history: &mut History,
         names: &mut Names,
-        place: usize,
+        row: usize,
         line: &RunLine<'a>,
-        details: &Details<'a>,
+        details: &MoreMembers<'a>,
     ) -> Result<(), Problem> {
-        let op = &mut history.ops[place];
-        op.version = version("completion", details.version, names)?;
-        op.claim = claim(line, details.claim, names)?;
-        op.error = line.name("error", details.error, names)?;
-        let (index, counts) = (op.index, op.is_ok() || &*line.f == "snapshot");
+        let op = &mut history.ops[row];
+        op.set_version(version("completion", details.version, names)?);
+        let (claim, error) = (claim(line, details.claim, names)?, line.text("error", details.error)?);
+        if claim.is_some() || error.is_some() {
+            let own = op.details_mut();
+            (own.claim, own.error) = (claim, error.map(Arc::from));
+            op.share_details(&mut self.details);
+        }
+        let (index, counts) = (op.index, op.is_ok() || line.f == Name::SNAPSHOT);
         let mut mismatch = None;
         if !op.is_ok() {
             let [how] = details.fields.pick([MISMATCHED]).unwrap_or_default();
-            mismatch = line
-                .text(MISMATCHED, how)?
-                .map(String::from)
-                .or_else(|| older::mismatch(op.error.as_deref()));
+            mismatch = line.text(MISMATCHED, how)?.map(String::from).or_else(|| older::mismatch(op.error()));
         }
         if op.outcome == Outcome::Fail {
             let [unconfirmed, refusal] = details.fields.pick([UNCONFIRMED, REFUSAL]).unwrap_or_default();
@@ -142,14 +143,18 @@ impl Operations {
         if let Some(how) = mismatch {
             history.mismatches.insert(index, how);
         } else if counts && !details.fields.is_null() {
-            self.versions.add(history, place, details.fields);
+            self.versions.add(history, row, details.fields);
         }
         Ok(())
     }
 }
 
+fn id(name: Name) -> usize {
+    name.id() as usize
+}
+
 /// The value of an `ok` `snapshot`: `{"k1":{"value":17,"version":…}, …}`.
-fn snapshot(held: Token<'_>, names: &mut Names) -> Result<BTreeMap<Arc<str>, Held>, Problem> {
+fn snapshot(held: Token<'_>, names: &mut Names) -> Result<Snapshot, Problem> {
     let wrong =
         |found, expected| Problem::Field { field: "value", event: "snapshot".into(), found, expected };
     let Some(held) = held.members() else {
@@ -160,7 +165,7 @@ fn snapshot(held: Token<'_>, names: &mut Names) -> Result<BTreeMap<Arc<str>, Hel
             let expected = r#"an object with "value" and, where exposed, "version" for each key"#;
             return Err(wrong(format!("{} under {key:?}", entry.to_json()), expected));
         };
-        Ok((names.of(&key), Held { value: value.to_value(), version: version("snapshot", shown, names)? }))
+        Ok((Name::new(&key), Held { value: value.to_value(), version: version("snapshot", shown, names)? }))
     })
     .collect()
 }
@@ -189,7 +194,7 @@ fn version(event: &str, shown: Token<'_>, names: &mut Names) -> Result<Option<Ve
     }
     let [ts, origin] = shown.pick(["ts", "origin"]).unwrap_or_default();
     match Number::of_version(&ts.to_value()) {
-        Some(ts) => Ok(Some(Version { ts, origin: names.of_token(origin).cloned().unwrap_or_default() })),
+        Some(ts) => Ok(Some(Version { ts, origin: names.of_token(origin).unwrap_or_default() })),
         None => Err(Problem::Field {
             field: "version",
             event: event.into(),
@@ -199,17 +204,17 @@ fn version(event: &str, shown: Token<'_>, names: &mut Names) -> Result<Option<Ve
     }
 }
 
-fn claim<'a>(line: &RunLine<'a>, shown: Token<'a>, names: &mut Names) -> Result<Option<Box<Claim>>, Problem> {
+fn claim<'a>(line: &RunLine<'a>, shown: Token<'a>, names: &mut Names) -> Result<Option<Claim>, Problem> {
     let members = |shown: Token<'a>| shown.pick(["achieved", "acks", "term", "role", "leader"]);
     let Some([achieved, acks, term, role, leader]) = line.optional("claim", shown, "an object", members)?
     else {
         return Ok(None);
     };
-    Ok(Some(Box::new(Claim {
+    Ok(Some(Claim {
         achieved: line.optional("achieved", achieved, "a boolean", |truth| truth.to_json().as_bool())?,
         acks: line.number("acks", acks)?,
         term: line.number("term", term)?,
         role: line.name("role", role, names)?,
         leader: line.name("leader", leader, names)?,
-    })))
+    }))
 }

@@ -1,13 +1,9 @@
 //! The members of all answers of a run. There may be millions, so names and contents are stored once and referred to by number.
 
-use std::ops::Range;
-use std::sync::Arc;
-
 use crate::history::calls::{ValueId, Values};
 use crate::history::hash::FastMap;
 use crate::history::syntax::json::Token;
-use crate::history::syntax::recent::Recent;
-use crate::history::{Contract, History, Number, Value, Version};
+use crate::history::{Contract, History, Name, Number, Value, Version};
 
 /// The kind of an answer. A member may have different meanings in different kinds.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord)]
@@ -21,20 +17,18 @@ pub enum AnswerKind {
 }
 
 /// One value that a node returned or acknowledged, with the other members of the answer.
+#[derive(Clone, Copy)]
 pub struct AnsweredValue {
     /// The index of the operation in [`History::ops`].
-    pub place: u32,
-    pub kind: AnswerKind,
-    /// The node that answered, for [`Answers::name`].
-    pub node: u32,
-    /// The key, for [`Answers::name`].
-    pub key: u32,
-    /// The value, once [`Answers::look_up_values`] has been called.
-    pub value: ValueId,
-    members: Range<u32>,
+    pub row: u32,
+    pub key: Name,
+    /// The index of its first member in [`Answers::members`].
+    first: u32,
+    /// Its index in [`Answers::shapes`].
+    shape: u32,
 }
 
-/// The contents of members, and the values of operations.
+/// The contents of members.
 #[derive(Default)]
 pub struct Contents {
     values: Values,
@@ -45,7 +39,7 @@ pub struct Contents {
 }
 
 impl Contents {
-    pub fn id(&mut self, value: Value) -> ValueId {
+    fn id(&mut self, value: Value) -> ValueId {
         if let Some(small) = self.values.find(&value).filter(|id| id.as_small().is_some()) {
             return small;
         }
@@ -81,8 +75,6 @@ impl Contents {
 
 #[derive(Default)]
 pub struct Answers {
-    /// The indices in [`History::ops`] of the operations that have members.
-    pub places: Vec<u32>,
     /// In the order of the history.
     pub shown: Vec<AnsweredValue>,
     /// The kind of answer and the path of each column: `version/clock`.
@@ -90,51 +82,55 @@ pub struct Answers {
     pub contents: Contents,
     /// The path of a member that is a vector clock.
     pub vector: Option<String>,
-    /// Column and content.
-    members: Vec<(u32, ValueId)>,
+    /// The contents of the members of all answers.
+    members: Vec<ValueId>,
+    /// The columns of an answer's members. Most answers have the same.
+    shapes: Vec<Box<[u32]>>,
+    shape_ids: FastMap<Box<[u32]>, u32>,
     /// By kind of answer and path.
     column_ids: [FastMap<String, u32>; 3],
-    names: Vec<Arc<str>>,
-    name_ids: FastMap<Arc<str>, u32>,
-    recent_names: Recent,
-    /// A buffer for the path of a member.
+    /// Buffers for the shape of an answer and the path of a member.
+    shape: Vec<u32>,
     path: String,
 }
 
 impl Answers {
-    /// Adds the recorded members of the completed operation with index `place`.
-    pub fn add(&mut self, history: &History, place: usize, fields: Token<'_>) {
-        let (op, contract, place) = (&history.ops[place], &history.contract, place as u32);
-        self.places.push(place);
-        let Some(node) = op.node.as_ref().map(|node| self.name_id(node)) else { return };
-        let Some(held) = &op.snapshot else {
-            if let Some(key) = op.key.as_ref().filter(|_| !op.value.is_nil()) {
-                let kind = if &*op.f == "write" { AnswerKind::Ack } else { AnswerKind::Read };
-                self.add_value(contract, (place, kind, node), key, fields);
-            }
-            return;
-        };
-        let [entries, reads] = fields.pick(["entries", "reads"]).unwrap_or_default();
-        for (by_key, kind) in [(entries, AnswerKind::Entry), (reads, AnswerKind::Read)] {
-            for (key, fields) in by_key.members().into_iter().flatten() {
-                if let Some((key, _)) = held.get_key_value(&*key) {
-                    self.add_value(contract, (place, kind, node), key, fields);
+    /// Adds the recorded members of the completed operation in `row`.
+    pub fn add(&mut self, history: &History, row: usize, fields: Token<'_>) {
+        let (op, contract, count) = (&history.ops[row], &history.contract, self.shown.len());
+        match (op.node, op.snapshot(), op.key) {
+            (Some(_), Some(_), _) => {
+                let [entries, reads] = fields.pick(["entries", "reads"]).unwrap_or_default();
+                for (by_key, kind) in [(entries, AnswerKind::Entry), (reads, AnswerKind::Read)] {
+                    for (key, fields) in by_key.members().into_iter().flatten() {
+                        self.add_members(contract, kind, fields);
+                        self.end_value(row, Name::new(&key));
+                    }
                 }
             }
+            (Some(_), None, Some(key)) if !op.value.is_nil() => {
+                let kind = if op.f == Name::WRITE { AnswerKind::Ack } else { AnswerKind::Read };
+                self.add_members(contract, kind, fields);
+                self.end_value(row, key);
+            }
+            _ => {}
+        }
+        // The operation is listed even so, as it loses its recorded version like all that have members.
+        if self.shown.len() == count {
+            self.end_value(row, Name::EMPTY);
         }
     }
 
-    fn add_value(
-        &mut self,
-        contract: &Contract,
-        (place, kind, node): (u32, AnswerKind, u32),
-        key: &Arc<str>,
-        fields: Token<'_>,
-    ) {
-        let first = self.members.len() as u32;
-        self.add_members(contract, kind, fields);
-        let (key, members) = (self.name_id(key), first..self.members.len() as u32);
-        self.shown.push(AnsweredValue { place, kind, node, key, value: ValueId::NIL, members });
+    /// Makes one value of the members that were added since the last one.
+    fn end_value(&mut self, row: usize, key: Name) {
+        let shape = self.shape_ids.get(&self.shape[..]).copied().unwrap_or_else(|| {
+            self.shape_ids.insert(self.shape[..].into(), self.shapes.len() as u32);
+            self.shapes.push(self.shape[..].into());
+            self.shapes.len() as u32 - 1
+        });
+        let first = (self.members.len() - self.shape.len()) as u32;
+        self.shown.push(AnsweredValue { row: row as u32, key, first, shape });
+        self.shape.clear();
     }
 
     /// Adds each member of `json`, which is at [`Self::path`]. A text such as `9@A` is treated as `[9, "A"]`.
@@ -179,42 +175,24 @@ impl Answers {
             self.columns.push((kind, self.path.clone()));
             self.columns.len() as u32 - 1
         });
-        self.members.push((column, content));
+        self.shape.push(column);
+        self.members.push(content);
     }
 
-    /// Sets [`AnsweredValue::value`]. Until the end of the history it is not known whether an answer shows a set of values.
-    pub fn look_up_values(&mut self, history: &History) {
-        for shown in &mut self.shown {
-            let op = &history.ops[shown.place as usize];
-            let held = op.snapshot.as_ref().and_then(|held| held.get(&self.names[shown.key as usize]));
-            shown.value = self.contents.id(held.map_or(&op.value, |held| &held.value).clone());
-        }
+    /// `None` if it has no members.
+    pub fn kind(&self, shown: &AnsweredValue) -> Option<AnswerKind> {
+        Some(self.columns[*self.shapes[shown.shape as usize].first()? as usize].0)
     }
 
     /// The column and the content of each member.
     pub fn members(&self, shown: &AnsweredValue) -> impl Iterator<Item = (usize, ValueId)> {
-        let members = &self.members[shown.members.start as usize..shown.members.end as usize];
-        members.iter().map(|(column, content)| (*column as usize, *content))
+        let columns = self.shapes[shown.shape as usize].iter().map(|column| *column as usize);
+        columns.zip(self.members[shown.first as usize..].iter().copied())
     }
 
     /// The content of the member in `column`.
     pub fn member(&self, shown: &AnsweredValue, column: usize) -> Option<ValueId> {
         self.members(shown).find(|(own, _)| *own == column).map(|(_, content)| content)
-    }
-
-    /// The name of a node or a key.
-    pub fn name(&self, id: u32) -> &Arc<str> {
-        &self.names[id as usize]
-    }
-
-    fn name_id(&mut self, name: &Arc<str>) -> u32 {
-        self.recent_names.id(name.as_bytes(), || {
-            self.name_ids.get(name).copied().unwrap_or_else(|| {
-                self.name_ids.insert(Arc::clone(name), self.names.len() as u32);
-                self.names.push(Arc::clone(name));
-                self.names.len() as u32 - 1
-            })
-        })
     }
 }
 
@@ -236,7 +214,7 @@ pub fn names_a_node(name: &str, nodes: &[String]) -> bool {
 
 /// Whether it has a number for each node, or for those that have written so far. No part of it is a version.
 fn is_vector_clock(json: Token<'_>, nodes: &[String]) -> bool {
-    let is_number = |json: Token<'_>| json.to_json().is_number();
+    let is_number = |json: Token<'_>| matches!(json, Token::Int(_)) || json.to_json().is_number();
     if let Some(members) = json.members() {
         let mut members = members.peekable();
         return members.peek().is_some()

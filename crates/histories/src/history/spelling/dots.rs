@@ -5,9 +5,7 @@
 //! those that end with 0 are a counter's, since the shortest form of a fraction has none. If all have the same length, both
 //! meanings give the same order.
 
-use std::sync::Arc;
-
-use crate::history::{History, Number, Version};
+use crate::history::{History, Number, Op, Version};
 
 /// Dates as numbers begin here. With a fraction they have too many digits for a float.
 const DATES: i64 = 10_000_000_000_000;
@@ -15,10 +13,7 @@ const DATES: i64 = 10_000_000_000_000;
 /// Decides it for all versions. If it cannot be told, they are removed, since any order would be a guess.
 pub fn decide(history: &mut History) {
     let (mut lengths, mut fraction, mut pair) = (0_u32, false, false);
-    for version in history.ops.iter().flat_map(|op| {
-        let held = op.snapshot.iter().flat_map(|held| held.values());
-        op.version.iter().chain(held.filter_map(|held| held.version.as_ref()))
-    }) {
+    for version in history.ops.iter().flat_map(Op::versions) {
         if let Number::Dotted { part, digits, .. } = version.ts {
             lengths |= 1 << digits;
             fraction |= digits > 1 && part < 10_u32.pow(u32::from(digits) - 1);
@@ -35,17 +30,13 @@ pub fn decide(history: &mut History) {
         }
         _ => Number::from_f64(ts.as_f64()),
     };
-    let read = |version: &mut Option<Version>| match version {
-        Some(Version { ts: ts @ Number::Dotted { .. }, .. }) if fraction && !pair => *ts = as_fraction(*ts),
-        Some(Version { ts: Number::Dotted { .. }, .. }) => *version = None,
-        _ => {}
-    };
-    for op in &mut history.ops {
-        read(&mut op.version);
-        if let Some(held) = &mut op.snapshot {
-            Arc::make_mut(held).values_mut().for_each(|held| read(&mut held.version));
+    let read = |_, version: Option<Version>| match version? {
+        Version { ts: ts @ Number::Dotted { .. }, origin } => {
+            (fraction && !pair).then(|| Version { ts: as_fraction(ts), origin })
         }
-    }
+        plain => Some(plain),
+    };
+    history.ops.iter_mut().for_each(|op| op.change_versions(read));
 }
 
 #[cfg(test)]
@@ -66,7 +57,7 @@ mod tests {
         };
         let text: String = shown.iter().enumerate().map(event).collect();
         let history = reader::read_from(text.as_bytes(), Path::new("by-hand")).unwrap();
-        history.ops.iter().map(|op| op.version.as_ref().map(|version| version.ts)).collect()
+        history.ops.iter().map(|op| op.version().map(|version| version.ts)).collect()
     }
 
     #[test]

@@ -22,19 +22,19 @@ mod names;
 pub mod siblings;
 mod table;
 
-use std::sync::Arc;
+use std::borrow::Cow;
 
 use serde_json::Value as Json;
 
 use super::calls::ValueId;
 pub use super::model::Spelling;
 use super::syntax::json::Token;
-use super::{History, Number, Op, Value, Version, refused};
+use super::{History, Name, Number, Version, refused};
 use crate::history::hash::FastMap;
 pub use answers::names_a_node;
 use answers::{AnswerKind, AnsweredValue, Answers};
 use siblings::Siblings;
-use table::{AnswerTable, Column};
+use table::{AnswerTable, Column, Shown};
 
 /// One in this many answers may contradict the interpretation of a member, because programs may have bugs.
 const MAX_EXCEPTIONS: u32 = 8;
@@ -47,16 +47,8 @@ impl History {
         let asks = guessed.taken.first().cloned();
         let mut plain = self.clone();
         plain.spelling = Some(Spelling { sure: true, asks, ..Spelling::default() });
-        plain.ops.iter_mut().for_each(remove_versions);
+        plain.ops.iter_mut().for_each(|op| op.change_versions(|_, _| None));
         Some(plain)
-    }
-}
-
-/// Removes an operation's versions.
-fn remove_versions(op: &mut Op) {
-    op.version = None;
-    if let Some(held) = &mut op.snapshot {
-        Arc::make_mut(held).values_mut().for_each(|held| held.version = None);
     }
 }
 
@@ -78,10 +70,10 @@ struct Pair {
 /// recorded members.
 pub fn detect_versions(history: &mut History, mut answers: Vec<(usize, Json)>) {
     let mut detector = Detector { siblings: siblings::take_all(&mut answers), ..Detector::default() };
-    for (place, fields) in &answers {
-        detector.answers.add(history, *place, Token::of(fields.to_string().as_bytes()));
+    for (row, fields) in &answers {
+        detector.answers.add(history, *row, Token::of(fields.to_string().as_bytes()));
     }
-    detector.finish(history);
+    detector.apply(history, 0);
 }
 
 /// Collects the recorded `fields` of answers while a history is read, and then detects the versions.
@@ -92,24 +84,30 @@ pub(super) struct Detector {
 }
 
 impl Detector {
-    /// Adds those of the completed operation with index `place`.
-    pub(super) fn add(&mut self, history: &mut History, place: usize, fields: Token<'_>) {
+    /// Adds those of the completed operation in `row`.
+    pub(super) fn add(&mut self, history: &mut History, row: usize, fields: Token<'_>) {
         if is_plain(fields) {
-            return self.answers.add(history, place, fields);
+            return self.answers.add(history, row, fields);
         }
-        let mut rest = vec![(place, fields.to_json())];
+        let mut rest = vec![(row, fields.to_json())];
         refused::take(history, &mut rest);
         self.siblings.extend(siblings::take_all(&mut rest));
-        rest.iter().for_each(|(_, fields)| {
-            self.answers.add(history, place, Token::of(fields.to_string().as_bytes()))
-        });
+        rest.iter()
+            .for_each(|(_, fields)| self.answers.add(history, row, Token::of(fields.to_string().as_bytes())));
     }
 
-    /// Sets the version of each operation and each entry of a snapshot.
-    pub(super) fn finish(self, history: &mut History) {
-        siblings::apply(history, &self.siblings);
-        if !self.answers.places.is_empty() {
-            name_versions(history, self.answers);
+    /// Sets the version of each operation and each entry of a snapshot. `history` has the operations from row `first` on.
+    pub(super) fn apply(&self, history: &mut History, first: usize) {
+        siblings::apply(history, &self.siblings, first);
+        let in_part = |shown: &AnsweredValue| {
+            let mut shown = *shown;
+            shown.row = shown.row.checked_sub(first as u32)?;
+            Some(shown)
+        };
+        let all = &self.answers.shown[..];
+        let shown = if first == 0 { Cow::from(all) } else { all.iter().filter_map(in_part).collect() };
+        if !shown.is_empty() {
+            name_versions(history, &self.answers, &shown);
         }
         dots::decide(history);
     }
@@ -123,61 +121,62 @@ fn is_plain(fields: Token<'_>) -> bool {
     source.contains(&b'"') && !memchr::memchr2_iter(b'/', b'\\', source).any(may_begin_a_name)
 }
 
-fn name_versions(history: &mut History, answers: Answers) {
-    // Versions recorded from the names in a single answer are not reliable.
-    for place in &answers.places {
-        remove_versions(&mut history.ops[*place as usize]);
-    }
-    let table = AnswerTable::new(history, answers);
+fn name_versions(history: &mut History, answers: &Answers, shown: &[AnsweredValue]) {
+    let table = AnswerTable::new(history, answers, shown);
     let pairs = pairs(&table, history);
-    let origins = pairs.iter().find(|pair| pair.kind != AnswerKind::Ack).and_then(|pair| pair.origin);
     let spelling = Spelling {
         taken: names(&table, &pairs),
         sure: pairs.iter().all(|pair| pair.sure),
         asks: if pairs.is_empty() { unnamed(&table) } else { None },
-        vector: table.answers.vector.clone().filter(|_| pairs.is_empty()),
+        vector: answers.vector.clone().filter(|_| pairs.is_empty()),
     };
-    let mut names: FastMap<Value, Arc<str>> = FastMap::default();
-    for shown in &table.answers.shown {
-        let Some((ts, origin)) = pairs.iter().find_map(|pair| pair.read(&table, shown, origins)) else {
-            continue;
-        };
-        let origin = Arc::clone(names.entry(origin).or_insert_with_key(|origin| origin.plain().into()));
-        let op = &mut history.ops[shown.place as usize];
-        let version = match &mut op.snapshot {
-            Some(held) => {
-                Arc::make_mut(held).get_mut(table.answers.name(shown.key)).map(|held| &mut held.version)
+    let origins = pairs.iter().find(|pair| pair.kind != AnswerKind::Ack).and_then(|pair| pair.origin);
+    let AnswerTable { columns, .. } = table;
+    // By the id of a node: its name in the versions of reads. By content: that as a name.
+    let (mut writers, mut names) = (FastMap::<u32, Name>::default(), FastMap::<ValueId, Name>::default());
+    let mut version = |shown: &AnsweredValue, node: Name| {
+        let kind = answers.kind(shown)?;
+        let of_writer = origins.filter(|_| kind == AnswerKind::Ack);
+        let (ts, origin) = pairs.iter().find_map(|pair| pair.read(answers, shown, of_writer.is_some()))?;
+        let origin = match (origin, of_writer) {
+            (Some(named), _) => {
+                *names.entry(named).or_insert_with(|| answers.contents.value(named).plain().into())
             }
-            None => Some(&mut op.version),
+            (None, Some(id)) => *writers
+                .entry(node.id())
+                .or_insert_with(|| columns[id].texts.name_of(node, &answers.contents)),
+            (None, None) => Name::EMPTY,
         };
-        if let Some(version) = version {
-            version.get_or_insert(Version { ts, origin });
+        Some(Version { ts, origin })
+    };
+    // Versions that were recorded from the names in a single answer are not reliable, so all are replaced.
+    for answer in shown.chunk_by(|one, next| one.row == next.row) {
+        let op = &mut history.ops[answer[0].row as usize];
+        let node = op.node.unwrap_or_default();
+        if op.snapshot().is_none() {
+            op.set_version(version(&answer[0], node));
+            continue;
         }
+        let each = answer.iter().rev().filter_map(|shown| Some((shown.key.id(), version(shown, node)?)));
+        let by_key: FastMap<u32, Version> = each.collect();
+        op.change_versions(|key, _| by_key.get(&key?.id()).copied());
     }
     history.spelling = Some(spelling);
 }
 
 impl Pair {
-    /// The version of a value, if both members are present: incomplete versions would compare wrongly.
+    /// The timestamp and the origin of a value. An incomplete version would compare wrongly, so it is none unless the origin
+    /// `is_implied`.
     fn read(
         &self,
-        table: &AnswerTable,
+        answers: &Answers,
         shown: &AnsweredValue,
-        origins: Option<usize>,
-    ) -> Option<(Number, Value)> {
-        let (answers, contents) = (&table.answers, &table.answers.contents);
-        let ts =
-            contents.number(answers.member(shown, self.timestamp).filter(|_| self.kind == shown.kind)?)?;
-        let named =
+        is_implied: bool,
+    ) -> Option<(Number, Option<ValueId>)> {
+        let ts = answers.contents.number(answers.member(shown, self.timestamp)?)?;
+        let origin =
             self.origin.and_then(|id| answers.member(shown, id)).filter(|content| *content != ValueId::NIL);
-        let origin = match (named, self.kind, origins) {
-            (Some(origin), ..) => contents.value(origin),
-            // The name of the node in other versions.
-            (None, AnswerKind::Ack, Some(id)) => table.columns[id].texts.name_of(answers.name(shown.node)),
-            (None, ..) if self.origin.is_some() => return None,
-            (None, ..) => Value::Text("".into()),
-        };
-        Some((ts, origin))
+        (origin.is_some() || self.origin.is_none() || is_implied).then_some((ts, origin))
     }
 }
 
@@ -185,13 +184,16 @@ impl Pair {
 fn pairs(table: &AnswerTable, history: &History) -> Vec<Pair> {
     let mut pairs: Vec<Pair> = Vec::new();
     // The timestamp that each node returned for each value.
-    let mut known: FastMap<(u32, ValueId), Number> = FastMap::default();
+    let mut known: FastMap<(u32, ValueId), ValueId> = FastMap::default();
+    let answers = table.answers;
     for kind in [AnswerKind::Entry, AnswerKind::Read, AnswerKind::Ack] {
-        let of_kind = || table.answers.shown.iter().filter(|shown| shown.kind == kind);
-        let mut against = compare(table, kind, |shown| known.get(&(shown.node, shown.value)).copied());
+        let mut against = compare(table, kind, |shown| known.get(&(shown.node.id(), shown.value)).copied());
         if kind == AnswerKind::Ack && against.is_empty() {
             // No node has shown a write of its own again. Its peers' copies can only confirm, as they may have restamped it.
-            let at_peers: FastMap<_, _> = known.iter().map(|((_, value), ts)| (*value, *ts)).collect();
+            let mut at_peers = FastMap::default();
+            for shown in table.of_kind(AnswerKind::Entry).chain(table.of_kind(AnswerKind::Read)) {
+                at_peers.extend(known.get(&(shown.node.id(), shown.value)).map(|ts| (shown.value, *ts)));
+            }
             against = compare(table, kind, |shown| at_peers.get(&shown.value).copied());
             against.retain(|_, [_, differs]| *differs == 0);
         }
@@ -228,20 +230,21 @@ fn pairs(table: &AnswerTable, history: &History) -> Vec<Pair> {
             (!pair.sure, column.numbers.is_time_of_day(), column.name.timestamp.unwrap_or(u8::MAX))
         });
         // If an answer has several candidates, the best one is used.
-        let has = |shown: &AnsweredValue, pair: &Pair| table.answers.member(shown, pair.timestamp).is_some();
+        let has = |shown: Shown, pair: &Pair| answers.member(shown.answer, pair.timestamp).is_some();
         let mut best: Vec<Pair> = Vec::new();
         for pair in pairs.drain(first..) {
-            let beside = |better: &Pair| of_kind().any(|shown| has(shown, &pair) && has(shown, better));
+            let beside =
+                |better: &Pair| table.of_kind(kind).any(|shown| has(shown, &pair) && has(shown, better));
             if !best.iter().any(beside) {
                 best.push(pair);
             }
         }
         pairs.append(&mut best);
         // Answers to writes come last, so nothing is compared with them.
-        for shown in of_kind().filter(|_| kind != AnswerKind::Ack) {
-            let read = pairs[first..].iter().find_map(|pair| pair.read(table, shown, None));
-            if let Some((ts, _)) = read {
-                known.entry((shown.node, shown.value)).or_insert(ts);
+        for shown in table.of_kind(kind).take_while(|_| kind != AnswerKind::Ack) {
+            let pair = pairs[first..].iter().find(|pair| pair.read(answers, shown.answer, false).is_some());
+            if let Some(ts) = pair.and_then(|pair| answers.member(shown.answer, pair.timestamp)) {
+                known.entry((shown.node.id(), shown.value)).or_insert(ts);
             }
         }
     }
@@ -256,13 +259,14 @@ fn pairs(table: &AnswerTable, history: &History) -> Vec<Pair> {
 fn compare(
     table: &AnswerTable,
     kind: AnswerKind,
-    known: impl Fn(&AnsweredValue) -> Option<Number>,
+    known: impl Fn(Shown) -> Option<ValueId>,
 ) -> FastMap<usize, [u32; 2]> {
     let mut against: FastMap<usize, [u32; 2]> = FastMap::default();
-    for shown in table.answers.shown.iter().filter(|shown| shown.kind == kind) {
+    let contents = &table.answers.contents;
+    for shown in table.of_kind(kind) {
         let Some(known) = known(shown) else { continue };
-        for (id, content) in table.answers.members(shown) {
-            let differs = table.answers.contents.number(content) != Some(known);
+        for (id, content) in table.answers.members(shown.answer) {
+            let differs = contents.number(content) != contents.number(known);
             against.entry(id).or_default()[usize::from(differs)] += 1;
         }
     }
@@ -340,7 +344,8 @@ fn origin_beside(table: &AnswerTable, timestamp: usize, history: &History) -> Op
             return parent(&column.path) == parent(&beside.path);
         }
         let texts = &column.texts;
-        let answering = column.name.ambiguous && texts.name_the_answering(&history.contract.nodes);
+        let answering = column.name.ambiguous
+            && texts.name_the_answering(&history.contract.nodes, &table.answers.contents);
         column.name.origin.is_some() && !texts.all.is_empty() && texts.all.len() <= nodes && !answering
     };
     (0..table.columns.len()).filter(may_be).min_by_key(|id| {

@@ -16,7 +16,7 @@ const INSIDE: u8 = 16;
 
 /// The possible meanings of a member's name. Better names have lower ranks.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct Name {
+pub struct Meaning {
     /// The rank as a timestamp.
     pub timestamp: Option<u8>,
     /// The rank as an origin.
@@ -27,7 +27,7 @@ pub struct Name {
     pub inside: bool,
 }
 
-impl Name {
+impl Meaning {
     /// The name at the end of a path such as `version/clock`, or `ts/1` for the second of a list.
     pub fn of(path: &str) -> Self {
         let (parents, own) = path.rsplit_once('/').unwrap_or(("", path));
@@ -94,10 +94,10 @@ mod tests {
         for name in
             ["ts", "lamport_ts", "lamportClock", "Timestamp", "version/clock", "ts/0", "version/counter"]
         {
-            assert!(Name::of(name).timestamp.is_some(), "{name}");
+            assert!(Meaning::of(name).timestamp.is_some(), "{name}");
         }
         for name in ["uptime", "count", "rev", "port", "peers/0", "ts/1"] {
-            assert_eq!(Name::of(name).timestamp, None, "{name}");
+            assert_eq!(Meaning::of(name).timestamp, None, "{name}");
         }
         for (name, ambiguous) in [
             ("origin", false),
@@ -107,9 +107,9 @@ mod tests {
             ("version/node", false),
             ("ts/1", false),
         ] {
-            let found = Name::of(name);
+            let found = Meaning::of(name);
             assert_eq!((found.origin.is_some(), found.ambiguous), (true, ambiguous), "{name}");
         }
-        assert_eq!(Name::of("value").origin, None);
+        assert_eq!(Meaning::of("value").origin, None);
     }
 }

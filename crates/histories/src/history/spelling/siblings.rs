@@ -4,8 +4,6 @@
 //! A set is recognised where the same values were shown in different orders. Then all answers with several values get them
 //! all as their value, sorted: it is no write's, so that no check takes a part of the set for the newest write.
 
-use std::sync::Arc;
-
 use serde_json::Value as Json;
 
 use crate::history::hash::FastMap;
@@ -16,11 +14,6 @@ pub const MEMBER: &str = "/values";
 
 /// The index of an operation, the key if it is a snapshot, and the values in the order of the answer.
 pub(super) type Siblings = (usize, Option<String>, Vec<Json>);
-
-/// Takes these members out of `answers`, and applies what they say.
-pub fn decide(history: &mut History, answers: &mut Vec<(usize, Json)>) {
-    apply(history, &take_all(answers));
-}
 
 /// Takes these members out of `answers`.
 pub(super) fn take_all(answers: &mut Vec<(usize, Json)>) -> Vec<Siblings> {
@@ -40,21 +33,20 @@ pub(super) fn take_all(answers: &mut Vec<(usize, Json)>) -> Vec<Siblings> {
     lists
 }
 
-/// `lists`: those of all answers.
-pub(super) fn apply(history: &mut History, lists: &[Siblings]) {
+/// `lists`: those of all answers. `history` has the operations from row `first` on.
+pub(super) fn apply(history: &mut History, lists: &[Siblings], first: usize) {
     let mut orders: FastMap<String, &Vec<Json>> = FastMap::default();
     let is_set = lists.iter().any(|(_, _, list)| *orders.entry(sorted(list)).or_insert(list) != list);
-    for (place, key, list) in lists.iter().filter(|_| is_set) {
-        let (op, all) = (&mut history.ops[*place], Value::Json(sorted(list).into()));
-        match (key, &mut op.snapshot) {
-            (None, _) => op.value = all,
-            (Some(key), Some(held)) => {
-                Arc::make_mut(held)
-                    .get_mut(key.as_str())
-                    .into_iter()
-                    .for_each(|held| held.value = all.clone());
+    for (row, key, list) in lists.iter().filter(|(row, ..)| is_set && *row >= first) {
+        let op = &mut history.ops[*row - first];
+        let value = match key {
+            None => Some(&mut op.value),
+            Some(key) => {
+                op.snapshot_mut().and_then(|held| held.get_mut(key.as_str())).map(|held| &mut held.value)
             }
-            (Some(_), None) => {}
+        };
+        if let Some(value) = value {
+            *value = Value::Json(sorted(list).into());
         }
     }
 }

@@ -71,7 +71,7 @@ fn last(history: &History) -> [Option<Version>; 2] {
     ["write", "read"].map(|f| {
         let mut own =
             history.ops.iter().filter(|op| &*op.f == f && op.value == crate::history::Value::int(112));
-        own.next().unwrap().version.clone()
+        own.next().unwrap().version()
     })
 }
 
@@ -219,7 +219,7 @@ fn a_version_may_be_one_text() {
     // Seconds, a counter and the node.
     let hybrid: Members = |ts, origin, _, _| json!({"version": format!("17.{ts}.{origin}")});
     let told = run(&contract(), hybrid);
-    let shown: Vec<_> = told.ops.iter().filter(|op| &*op.f == "write").map(|op| op.version.clone()).collect();
+    let shown: Vec<_> = told.ops.iter().filter(|op| &*op.f == "write").map(|op| op.version()).collect();
     assert!(shown.iter().all(Option::is_some) && shown.is_sorted(), "{shown:?}");
     // A date and the time of day, whose fraction has no zeros at its end.
     let dated: Members = |ts, origin, _, _| {
@@ -229,7 +229,7 @@ fn a_version_may_be_one_text() {
     assert_eq!(spelling(dated).asks.as_deref(), Some("modified"));
     declared["contract"]["version"] = json!(["modified"]);
     let told = run(&declared, dated);
-    let shown: Vec<_> = told.ops.iter().filter(|op| &*op.f == "write").map(|op| op.version.clone()).collect();
+    let shown: Vec<_> = told.ops.iter().filter(|op| &*op.f == "write").map(|op| op.version()).collect();
     assert!(shown.iter().flatten().all(|version| !version.origin.is_empty()), "{shown:?}");
     assert!(shown.iter().all(Option::is_some) && shown.is_sorted(), "{shown:?}");
     // The node may be beside it.
@@ -237,7 +237,7 @@ fn a_version_may_be_one_text() {
         |ts, origin, _, _| json!({"modified": format!("2026-12-20T14:24:{}.5Z", 10 + ts), "writer": origin});
     declared["contract"]["version"] = json!(["modified", "writer"]);
     let told = run(&declared, beside);
-    let shown: Vec<_> = told.ops.iter().filter(|op| &*op.f == "write").map(|op| op.version.clone()).collect();
+    let shown: Vec<_> = told.ops.iter().filter(|op| &*op.f == "write").map(|op| op.version()).collect();
     assert!(shown.iter().all(Option::is_some) && shown.is_sorted(), "{shown:?}");
     // Neither a date without a node nor the name of something else.
     for members in [

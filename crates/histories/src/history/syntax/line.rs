@@ -15,12 +15,12 @@ pub struct Line<'a> {
     pub value: Token<'a>,
     pub node: Token<'a>,
     /// Absent from most lines, and then not even initialised.
-    pub details: Option<Details<'a>>,
+    pub details: Option<MoreMembers<'a>>,
 }
 
 /// What only some events have.
 #[derive(Clone, Copy, Default)]
-pub struct Details<'a> {
+pub struct MoreMembers<'a> {
     pub version: Token<'a>,
     pub fields: Token<'a>,
     pub claim: Token<'a>,

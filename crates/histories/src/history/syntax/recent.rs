@@ -2,18 +2,18 @@
 //! checking, hashing and comparing a string.
 
 /// The ids of short names that were looked up lately, each with its name as a word.
-pub struct Recent([(u64, u32); 256]);
+pub struct Recent<Id = u32>([(u64, Id); 256]);
 
-impl Default for Recent {
+impl<Id: Copy + Default> Default for Recent<Id> {
     fn default() -> Self {
-        Recent([(0, 0); 256])
+        Recent([(0, Id::default()); 256])
     }
 }
 
-impl Recent {
+impl<Id: Copy> Recent<Id> {
     /// The id of `name`, which `look_up` finds in the table.
     #[inline(always)]
-    pub fn id(&mut self, name: &[u8], look_up: impl FnOnce() -> u32) -> u32 {
+    pub fn id(&mut self, name: &[u8], look_up: impl FnOnce() -> Id) -> Id {
         if name.len() > 7 {
             return look_up();
         }
@@ -35,7 +35,7 @@ mod tests {
     fn names_that_share_a_slot_keep_their_ids() {
         let odd = ["", "\0", "\0\0", "a2345678", "b2345678"].map(String::from);
         let names: Vec<String> = (0..1000).map(|number| format!("k{number}")).chain(odd).collect();
-        let mut recent = Recent::default();
+        let mut recent = Recent::<u32>::default();
         for (id, name) in (0..).zip(&names).chain((0..).zip(&names)) {
             assert_eq!(recent.id(name.as_bytes(), || id), id);
         }

@@ -17,6 +17,7 @@ use crate::drive::happening::Input;
 use crate::finish::checkers::Process;
 use clients::load::{Completed, LoadSpec, Order, SingleRequest};
 use config::units::show_duration;
+use histories::history::Name;
 use histories::history::nemesis::Edge;
 use reports::results::Failure;
 use reports::style::{clean, one_line};
@@ -63,7 +64,7 @@ pub(super) struct Talk {
     due: BTreeMap<(Duration, u64), Due>,
     waits: u64,
     epoch: Instant,
-    leader: Option<Arc<str>>,
+    leader: Option<Name>,
     /// The nodes that faults have ended after the heal, and that are not ready again.
     starting: BTreeSet<String>,
     /// Whether orders are carried out.

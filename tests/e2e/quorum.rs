@@ -73,7 +73,7 @@ fn every_node_is_killed_in_turn() {
         assert_eq!((claim.achieved, claim.leader.as_deref()), (Some(true), op.node.as_deref()), "{op:?}");
         assert!(claim.acks >= Some(2) && op.version().is_some(), "{op:?}");
         assert!(&*op.f == "write" || op.value.is_nil());
-        leaders.insert((claim.term.unwrap(), claim.leader.clone().unwrap()));
+        leaders.insert((claim.term.unwrap(), claim.leader.unwrap()));
     }
     assert!(leaders.len() > 1, "the leader was killed: {leaders:?}");
     let terms: BTreeSet<u64> = leaders.iter().map(|(term, _)| *term).collect();

@@ -421,7 +421,7 @@ fn publish_and_read(
             let status = Request::new("status", "", &Value::Nil);
             let (answer, exchange) = ask(workload, system, (writer, protocol), &status);
             note(writer, "status", &answer, exchange, None);
-            role = answer.claim.and_then(|claim| claim.role.clone());
+            role = answer.claim.and_then(|claim| claim.role);
         }
         if role.is_none() {
             attempt.make_optional(workload, &[Need::Roles], "No answer tells who leads");

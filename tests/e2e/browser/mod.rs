@@ -52,7 +52,7 @@ fn history(count: usize, seconds: u64, keys: u32) -> History {
             // Varying latencies.
             ret => (Outcome::Ok, Some(ns(ret) + u64::from(call.invoke % 13).pow(3) * 10_000)),
         };
-        let version = Version { ts: Number::Int(i64::from(call.invoke) / 2), origin: names[node].clone() };
+        let version = Version { ts: Number::Int(i64::from(call.invoke) / 2), origin: names[node] };
         let mut op =
             Op::invoked(call.invoke.into(), invoked_ns, call.process.into(), calls.name(call).into());
         (op.key, op.node) = (keys[call.key as usize], Some(names[node]));
@@ -460,7 +460,7 @@ fn every_operation_survives_the_way_into_the_page() {
         op.node = [None, Some("A"), Some("C"), Some("not declared")][rng.below(4) as usize].map(Name::new);
         op.process = if rng.below(9) == 0 { 1 << 40 } else { op.process };
         op.details_mut().error = (rng.below(5) == 0).then(|| format!("error {}", rng.below(20)).into());
-        op.key = op.key.clone().filter(|_| rng.below(6) > 0);
+        op.key = op.key.filter(|_| rng.below(6) > 0);
         if rng.below(6) == 0 {
             op.complete(op.index, u64::MAX, op.outcome);
         }
@@ -560,16 +560,16 @@ fn nothing_that_nodes_say_runs() {
     let mut history = history(300, 12, 3);
     let nasty: Name = NASTY.into();
     for op in &mut history.ops {
-        op.key = Some(nasty.clone());
+        op.key = Some(nasty);
         op.value = Value::Text(NASTY.into());
-        op.node = Some(nasty.clone());
+        op.node = Some(nasty);
         op.details_mut().error = Some(NASTY.into());
-        op.f = nasty.clone();
+        op.f = nasty;
         op.set_version(Some(Version { ts: Number::Float(0.5), origin: nasty }));
     }
     history.contract.nodes = vec![NASTY.into()];
     history.faults[0].label = NASTY.into();
-    history.faults[0].target = vec![nasty.clone()];
+    history.faults[0].target = vec![nasty];
     let mut results = results(&history, &["availability"], &[3, 9]);
     results.rerun = NASTY.into();
     for check in &mut results.checks {

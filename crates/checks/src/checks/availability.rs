@@ -52,10 +52,10 @@ pub static AVAILABILITY: Check = Check {
         let outages = Outages::of(history);
         let mut by_out: BTreeMap<(u64, Name), OutcomeCounts> = BTreeMap::new();
         for op in &load {
-            by_f.entry(op.f.clone()).or_insert_with(OutcomeCounts::new).add(op);
+            by_f.entry(op.f).or_insert_with(OutcomeCounts::new).add(op);
             let end_ns = op.returned_ns().unwrap_or(op.invoked_ns);
             let out = outages.most_during(op.invoked_ns, end_ns);
-            by_out.entry((out, op.f.clone())).or_insert_with(OutcomeCounts::new).add(op);
+            by_out.entry((out, op.f)).or_insert_with(OutcomeCounts::new).add(op);
             let over = faults.iter().filter(|fault| fault.overlaps(op.invoked_ns, end_ns));
             let mut under = histories::sorted(over.filter_map(|fault| places.get(&fault.label).copied()));
             if under.is_empty() {

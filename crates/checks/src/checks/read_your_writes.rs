@@ -24,7 +24,9 @@ use crate::counts;
 use crate::facts::by_time::undecided;
 use crate::facts::floor::ProvenVersions;
 use crate::facts::unversioned::without_versions;
-use crate::facts::{Facts, KeyId, LifeId, NodeId, ObservationId, SessionStep, Shown, Witness, Write, WriteId};
+use crate::facts::{
+    Facts, KeyId, LifeId, NodeId, ObservationId, SessionStep, Shown, Witness, Write, WriteId,
+};
 use crate::findings::Findings;
 use crate::findings::session::SessionViolation;
 use crate::{Check, DetectedMistake, Need, levels};

@@ -55,7 +55,7 @@ fn agreement(history: &History, ending: &Ending) -> Option<Entry> {
         Agreement::Agreed if ending.rounds > 1 => {
             let late =
                 history.ops.iter().filter(|op| op.invoked_ns >= settle_ns && op.is_ok() && op.is_load());
-            let mut last: BTreeMap<_, _> = late.map(|op| (op.node.clone(), op.index)).collect();
+            let mut last: BTreeMap<_, _> = late.map(|op| (op.node, op.index)).collect();
             last.extend(history.final_snapshots().into_iter().map(|(node, op)| (Some(node), op.index)));
             Ok(histories::sorted(last.into_values()))
         }

@@ -21,7 +21,7 @@ pub fn mark_failures(calls: &mut Calls, history: &History, unconfirmed: &BTreeSe
     let place = |op: &Op| {
         let [first, last] =
             [op.invoked_ns, op.returned_ns()?].map(|ns| upsets.partition_point(|upset| *upset <= ns));
-        (first == last).then(|| (op.node.clone(), first))
+        (first == last).then_some((op.node, first))
     };
     // For each node and stretch, when its first accepted write began, and when its last did.
     let mut served: BTreeMap<_, (u64, u64)> = BTreeMap::new();

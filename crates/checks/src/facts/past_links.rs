@@ -28,9 +28,8 @@ pub fn note(history: &mut History) {
         return;
     }
     let found = find(history).into_iter();
-    let (bypasses, proofs): (Vec<_>, Vec<_>) = found
-        .map(|((from, to), (values, proof))| ((from.clone(), to.clone(), values.len() as u64), proof))
-        .unzip();
+    let (bypasses, proofs): (Vec<_>, Vec<_>) =
+        found.map(|((from, to), (values, proof))| ((*from, *to, values.len() as u64), proof)).unzip();
     history.bypasses.extend(bypasses);
     history.remarks.extend(proofs);
 }

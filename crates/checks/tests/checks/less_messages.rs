@@ -70,9 +70,9 @@ fn unread(history: &mut History, mut is_hidden: impl FnMut(&Value) -> bool) {
     let History { deliveries, unread, .. } = history;
     deliveries.retain(|delivery| {
         let hidden = is_hidden(&delivery.entry.value);
-        if hidden && nodes.insert((delivery.node.clone(), delivery.subscriber)) {
+        if hidden && nodes.insert((delivery.node, delivery.subscriber)) {
             unread.push(UnmatchedLine {
-                node: delivery.node.clone(),
+                node: delivery.node,
                 subscriber: delivery.subscriber,
                 line: format!("got {}", delivery.entry.value.plain()).into(),
                 message_at: delivery.subscriber.is_none().then_some("got ".len()),
@@ -100,7 +100,7 @@ const OF_CHATS: &[Hiding] = &[
         whole: true,
         hide: |history, _| {
             let sent = history.ops.iter().filter(|op| op.writes());
-            let sent: HashMap<Value, _> = sent.map(|op| (op.value.clone(), op.node.clone())).collect();
+            let sent: HashMap<Value, _> = sent.map(|op| (op.value.clone(), op.node)).collect();
             history.deliveries.retain(|delivery| {
                 let sender = sent.get(&delivery.entry.value).and_then(Option::as_ref);
                 sender != Some(&delivery.node)

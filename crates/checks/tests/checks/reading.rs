@@ -61,7 +61,7 @@ fn all_events_are_read() {
     assert_eq!((write.invoked_ns, write.returned_ns(), open.returned_ns()), (10, Some(12), None));
     assert_eq!(timed_out.error(), Some("timeout after 1s"));
     let held = snapshot.snapshot().unwrap();
-    assert_eq!((held["k1"].value.clone(), held["k2"].version.clone()), (Value::int(17), None));
+    assert_eq!((held["k1"].value.clone(), held["k2"].version), (Value::int(17), None));
     assert_eq!(write.key, read.key);
     let origin = write.version().unwrap().origin;
     assert_eq!(Some(origin), write.node);

@@ -143,7 +143,7 @@ impl Leaders {
                     role: claim.role,
                     term: claim.term,
                     leads: claim.leads(),
-                    leader: claim.leader.clone(),
+                    leader: claim.leader,
                 });
             }
         });

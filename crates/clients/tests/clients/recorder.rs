@@ -61,7 +61,7 @@ fn events_are_written_as_documented() {
         asked,
         Completion { error: Some("timeout after 1s"), raw: Some("\u{fffd}<html>"), ..Completion::default() },
     );
-    let held = Held { value: Value::int(17), version: Some(version.clone()) };
+    let held = Held { value: Value::int(17), version: Some(version) };
     let bare = Held { value: Value::int(3), version: None };
     let snapshot = [("k1".into(), held), ("k2".into(), bare)].into();
     let probe = RecordedRequest { process: 6, f: "snapshot", key: None, value: &Value::Nil, node: "A" };

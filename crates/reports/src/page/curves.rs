@@ -231,10 +231,11 @@ fn replicas(history: &History, settle_ns: u64) -> Lacks {
         let Some(node) = &op.node else { continue };
         let lack = op.snapshot().map(|snapshot| {
             let compared = snapshot.iter().filter_map(|(key, own)| Some(same(own, newest(held.get(*key)?)?)));
-            let (known, equal) = compared.fold((0, 0), |(known, equal), is_same| (known + 1, equal + usize::from(is_same)));
+            let (known, equal) =
+                compared.fold((0, 0), |(known, equal), is_same| (known + 1, equal + usize::from(is_same)));
             (agreed - equal + snapshot.len() - known) as f64
         });
-        lacks.entry(node.clone()).or_default().push((op.returned_ns().unwrap_or(op.invoked_ns), lack));
+        lacks.entry(*node).or_default().push((op.returned_ns().unwrap_or(op.invoked_ns), lack));
     }
     lacks
 }
@@ -257,9 +258,11 @@ fn newest<'a>(all: &[&'a Held]) -> Option<&'a Held> {
 /// Derived from the logs that nodes returned in the settle phase: entries missing from the longest log of each topic.
 fn logs(history: &History, settle_ns: u64) -> Lacks {
     let shown = || {
-        history.ops.iter().filter(|op| op.invoked_ns >= settle_ns).filter_map(|op| {
-            Some((op, op.node.clone()?, op.key.clone().unwrap_or_else(|| "".into()), op.entries()?))
-        })
+        history
+            .ops
+            .iter()
+            .filter(|op| op.invoked_ns >= settle_ns)
+            .filter_map(|op| Some((op, op.node?, op.key.unwrap_or_else(|| "".into()), op.entries()?)))
     };
     let mut last: BTreeMap<(Name, Name), &[Entry]> = BTreeMap::new();
     for (_, node, topic, entries) in shown() {
@@ -267,7 +270,7 @@ fn logs(history: &History, settle_ns: u64) -> Lacks {
     }
     let mut whole: BTreeMap<Name, &[Entry]> = BTreeMap::new();
     for ((topic, _), entries) in &last {
-        let longest = whole.entry(topic.clone()).or_insert(entries);
+        let longest = whole.entry(*topic).or_insert(entries);
         if entries.len() > longest.len() {
             *longest = entries;
         }
@@ -278,7 +281,7 @@ fn logs(history: &History, settle_ns: u64) -> Lacks {
         let Some(longest) = whole.get(&topic) else { continue };
         let same =
             entries.iter().zip(longest.iter()).take_while(|(left, right)| left.value == right.value).count();
-        let topics = known.entry(node.clone()).or_default();
+        let topics = known.entry(node).or_default();
         topics.insert(topic, longest.len().saturating_sub(same));
         if topics.len() == whole.len() {
             let lack = topics.values().sum::<usize>() as f64;

@@ -151,7 +151,7 @@ fn settling() -> History {
     let (old, new) = ((97, version(40, "B")), (118, version(41, "A")));
     let seen = [("A", &new), ("B", &old), ("C", &new), ("A", &new), ("B", &old), ("B", &new)];
     for (at, (node, held)) in (0_u64..).zip(seen) {
-        let mut op = snapshot(2000 + 2 * at, 6, node, Some(held.clone()));
+        let mut op = snapshot(2000 + 2 * at, 6, node, Some(*held));
         op.invoked_ns = (13_000 + at * 50) * MS;
         op.complete(op.index + 1, (13_010 + at * 50) * MS, op.outcome);
         history.ops.push(op);

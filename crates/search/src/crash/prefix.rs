@@ -101,7 +101,7 @@ fn latest_shown(history: &History, load: &Load, crash_ns: u64) -> Option<u64> {
     let of_key = |key: Option<Name>, value: &Value| -> Vec<_> {
         let text = value.plain();
         let words = text.split(|letter: char| !letter.is_alphanumeric()).filter(|word| !word.is_empty());
-        words.map(|word| (key.clone(), word.to_owned())).collect()
+        words.map(|word| (key, word.to_owned())).collect()
     };
     let in_steps = |steps: Vec<Step>| {
         steps.into_iter().flat_map(|step| of_key(Some(Name::new(&step.key)), &step.value)).collect::<Vec<_>>()
@@ -112,9 +112,9 @@ fn latest_shown(history: &History, load: &Load, crash_ns: u64) -> Option<u64> {
             op.snapshot()
                 .into_iter()
                 .flat_map(|held| held.iter())
-                .flat_map(|(key, held)| of_key(Some(key.clone()), &held.value)),
+                .flat_map(|(key, held)| of_key(Some(*key), &held.value)),
         );
-        shown.extend(of_key(op.key.clone(), op.output()));
+        shown.extend(of_key(op.key, op.output()));
         shown.extend(
             op.is_load().then(|| in_steps(load.spec(&op.f).steps(op.output()))).into_iter().flatten(),
         );
@@ -122,9 +122,7 @@ fn latest_shown(history: &History, load: &Load, crash_ns: u64) -> Option<u64> {
     let is_shown = |op: &&Op| {
         let spec = load.spec(&op.f);
         let written = match op.key {
-            Some(_) => {
-                of_key(op.key.clone(), &spec.written(op.input()).unwrap_or_else(|| op.input().clone()))
-            }
+            Some(_) => of_key(op.key, &spec.written(op.input()).unwrap_or_else(|| op.input().clone())),
             None => in_steps(spec.steps(op.input()).into_iter().filter(Step::writes).collect()),
         };
         spec.effect != Effect::Increases && written.iter().any(|it| shown.contains(it))

@@ -80,7 +80,7 @@ impl Case<'_> {
 
     fn proof(self, history: &History) -> Vec<Op> {
         let ops: Vec<&Op> = self.proof.iter().filter_map(|index| history.op(*index)).collect();
-        as_reads(&ops, &ops.iter().filter_map(|op| op.key.clone()).collect())
+        as_reads(&ops, &ops.iter().filter_map(|op| op.key).collect())
     }
 
     /// What to ask of the program after the crash: the operations of the proof if it has any then, and else all. Each comes once.
@@ -92,11 +92,11 @@ impl Case<'_> {
         if asked.is_empty() || asked.iter().any(asks_for_change) {
             let (earlier, later): (Vec<&Op>, Vec<&Op>) =
                 history.ops.iter().partition(|op| op.invoked_ns <= self.state.time());
-            asked = as_reads(&later, &earlier.iter().filter_map(|op| op.key.clone()).collect());
+            asked = as_reads(&later, &earlier.iter().filter_map(|op| op.key).collect());
             asked.retain(Op::is_load);
         }
         let mut seen = HashSet::new();
-        asked.retain(|op| asks_for_change(op) || seen.insert((op.f, op.key.clone(), op.input().clone())));
+        asked.retain(|op| asks_for_change(op) || seen.insert((op.f, op.key, op.input().clone())));
         asked
     }
 

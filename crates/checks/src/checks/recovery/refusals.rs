@@ -39,7 +39,7 @@ pub(super) fn of(run: &Run, node: &str, loss: &Fault) -> Option<Violation> {
             (
                 "refuses-reads",
                 vec![write.index, read.index],
-                read.key.clone(),
+                read.key,
                 format!("{what} could not be read: `{}`", said(read)),
             )
         }

@@ -7,7 +7,10 @@ use crate::history::{Claim, History, Op, Outcome, SentWrites};
 pub(super) fn migrate(history: &mut History) {
     history.promises = history.declared.promises.clone().unwrap_or_else(|| promises(history));
     if !history.declared.opaque_errors {
-        let refusals = history.ops.iter().filter(|op| op.outcome == Outcome::Fail && op.error().is_some_and(speaks_of_leader));
+        let refusals = history
+            .ops
+            .iter()
+            .filter(|op| op.outcome == Outcome::Fail && op.error().is_some_and(speaks_of_leader));
         history.leader_refusals = Some(refusals.map(|op| op.index).collect());
     }
 }

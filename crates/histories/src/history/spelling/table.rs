@@ -212,7 +212,9 @@ impl<'a> AnswerTable<'a> {
             let mut in_order = op.snapshot().into_iter().flatten().peekable();
             for shown in answer {
                 let next = in_order.next_if(|(key, _)| **key == shown.key).map(|(_, held)| held);
-                let value = op.snapshot().map_or(Some(&op.value), |held| Some(&next.or_else(|| held.get(&shown.key))?.value));
+                let value = op
+                    .snapshot()
+                    .map_or(Some(&op.value), |held| Some(&next.or_else(|| held.get(&shown.key))?.value));
                 values.push(value.map(|value| all.intern(value.clone())));
             }
         }

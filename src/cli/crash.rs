@@ -17,7 +17,7 @@ use config::units::show_duration;
 use output::disk;
 use reports::progress::ProgressMode;
 use reports::results::json_text;
-use reports::style::clean;
+use reports::style::{Style, clean};
 use run::interrupt::Interrupt;
 use runner::progress::Board;
 use search::crash::{Commands, Options, Subject, WholeRuns, search, whole_runs};
@@ -150,7 +150,7 @@ fn perform(args: &CrashArgs, workload: &Workload) -> Exit {
     if let Some(why) = &summary.problem {
         eprintln!("error: {why}");
     }
-    print(&if args.json { json_text(&summary) } else { clean(summary.text().trim_end()) });
+    print(&if args.json { json_text(&summary) } else { summary.document().terminal(&Style::stdout()) });
     Ok(summary.exit_code())
 }
 
@@ -181,6 +181,6 @@ fn by_whole_runs(
     if let Some(why) = &summary.problem {
         eprintln!("error: {why}");
     }
-    print(&if args.json { json_text(&summary) } else { clean(summary.text().trim_end()) });
+    print(&if args.json { json_text(&summary) } else { summary.document().terminal(&Style::stdout()) });
     Ok(summary.exit_code())
 }

@@ -16,7 +16,7 @@ use config::units::{self, show_duration};
 use output::disk;
 use reports::progress::ProgressMode;
 use reports::results::json_text;
-use reports::style::clean;
+use reports::style::{Style, clean};
 use runner::progress::Board;
 use search::hunt::{Options, Source, Subject, hunt};
 use search::trial::Trials;
@@ -149,7 +149,7 @@ fn perform(args: &HuntArgs, workload: &Workload) -> Exit {
     if let Some(why) = &summary.problem {
         eprintln!("error: {why}");
     }
-    print(&if args.json { json_text(&summary) } else { clean(summary.text().trim_end()) });
+    print(&if args.json { json_text(&summary) } else { summary.document().terminal(&Style::stdout()) });
     // What was found before the disk was full may not have been saved.
     Ok(if trials.obstacle().is_some() { EXIT_BROKEN } else { summary.exit_code() })
 }

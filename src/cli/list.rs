@@ -4,6 +4,7 @@ use super::EXIT_VALID;
 use super::exit::{Exit, usage};
 use super::run::print;
 use config::built_in::{self, PARTS, PROTOCOLS, RUBRICS};
+use reports::document::{Doc, command, gap, paragraph, table};
 use reports::style::{Style, one_line};
 
 /// Show the workloads, protocols and rubrics that are built in
@@ -29,28 +30,25 @@ const SUITES: [(&str, &str); 8] = [
     ("found", "bugs of real systems that the harness found"),
 ];
 
-fn suites(style: &Style) -> String {
+fn suites() -> Doc {
     let names = Vec::from_iter(built_in::workloads().map(|(name, _)| name));
     let folders = Vec::from_iter(names.iter().filter_map(|name| Some(name.split_once('/')?.0)));
     let count = |suite| folders.iter().filter(|folder| **folder == suite).count().to_string();
     let rows = SUITES.map(|(suite, about)| vec![suite.to_owned(), count(suite), about.to_owned()]);
     let systems = folders.iter().copied().filter(|folder| SUITES.iter().all(|(suite, _)| suite != folder));
     let single = Vec::from_iter(names.iter().copied().filter(|name| !name.contains('/')));
-    [
-        style.wrap(&format!("Short workloads for the bundled store: {}", single.join(", ")), 2),
-        style.table(&["suite", "workloads", "about"], &rows, |_, _| None),
-        style.wrap(&format!("Suites for real systems: {}", histories::sorted(systems).join(", ")), 2),
-        style.advice("To run a workload", "harness run outage")
-            + &style.advice("To see the workloads of a suite", "harness list lab2")
-            + &style.advice("To see all, with parts, protocols and rubrics", "harness list --all"),
-    ]
-    .join("\n\n")
+    paragraph(format!("Short workloads for the bundled store: {}", single.join(", ")))
+        + table(["suite", "workloads", "about"], rows).apart()
+        + paragraph(format!("Suites for real systems: {}", histories::sorted(systems).join(", "))).apart()
+        + command("To run a workload", "harness run outage").apart()
+        + command("To see the workloads of a suite", "harness list lab2")
+        + command("To see all, with parts, protocols and rubrics", "harness list --all")
 }
 
 pub fn main(args: &ListArgs) -> Exit {
     let style = Style::stdout();
     if args.prefix.is_none() && !args.all {
-        print(&suites(&style));
+        print(&suites().terminal(&style));
         return Ok(EXIT_VALID);
     }
     let prefix = args.prefix.as_deref().unwrap_or_default();
@@ -71,25 +69,18 @@ pub fn main(args: &ListArgs) -> Exit {
         ("protocol", built_in::within(PROTOCOLS).collect(), "`--protocol NAME` uses one."),
         ("rubric", built_in::within(RUBRICS).collect(), "`harness grade DIR --rubric NAME` uses one."),
     ];
-    let mut parts = Vec::new();
-    for (kind, files, usage) in kinds {
+    let parts = kinds.into_iter().filter_map(|(kind, files, usage)| {
         let asked = files.into_iter().filter(|(name, _)| name.starts_with(prefix));
-        let rows: Vec<Vec<String>> = asked.map(|(name, text)| vec![name.to_owned(), about(text)]).collect();
-        if !rows.is_empty() {
-            parts.push(format!(
-                "{}\n{}",
-                style.table(&[kind, "about"], &rows, |_, _| None),
-                style.wrap(usage, 0)
-            ));
-        }
-    }
-    if parts.is_empty() {
+        let rows = table([kind, "about"], asked.map(|(name, text)| [name.to_owned(), about(text)]));
+        (!rows.is_empty()).then(|| rows + paragraph(usage))
+    });
+    let Some(all) = parts.reduce(|all, next| all + gap() + next) else {
         return Err(usage(format!(
             "no built-in name begins with `{}`; `harness list --all` shows all",
             one_line(prefix, 80)
         )));
-    }
-    print(&parts.join("\n\n"));
+    };
+    print(&all.terminal(&style));
     Ok(EXIT_VALID)
 }
 

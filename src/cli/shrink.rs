@@ -17,6 +17,7 @@ use config::{list, units};
 use output::disk;
 use output::file::{self, folder_of};
 use reports::assertions::quoted;
+use reports::document::{Doc, code, gap, line, painted, paragraph, paragraphs, title};
 use reports::progress::ProgressMode;
 use reports::results::{Results, json_text};
 use reports::style::{Paint, Style, clean};
@@ -227,7 +228,7 @@ fn perform(args: &ShrinkArgs, failure: &Failure, deadline: Instant) -> io::Resul
         json_text(&shrunk.summary)
     } else {
         let kept = kept.as_deref().map(|folder| (folder, trials.fails_again(folder, &stop)));
-        render(args, &shrunk, kept, &saved.rerun)
+        document(args, &shrunk, kept, &saved.rerun).terminal(&Style::stdout())
     });
     written.map_err(|error| io::Error::other(format!("{}: {error}", args.out.display())))?;
     check_obstacle()?;
@@ -244,32 +245,30 @@ pub(super) fn rerun(file: &Path, flags: &[String]) -> String {
 }
 
 /// `kept`: the folder of a run, and whether a replay has repeated it.
-fn render(args: &ShrinkArgs, shrunk: &Shrunk, kept: Option<(&Path, bool)>, rerun: &str) -> String {
-    let (style, summary) = (Style::stdout(), &shrunk.summary);
-    let mut lines = vec![style.paint(Paint::Strong, &style.wrap(&summary.violation, 2))];
-    lines.extend(summary.remarks().iter().map(|remark| style.wrap(remark, 2)));
-    if summary.is_cut_short {
-        lines.push(style.wrap("With a longer --for it can try more, and test each fault that is left.", 2));
-    }
+fn document(args: &ShrinkArgs, shrunk: &Shrunk, kept: Option<(&Path, bool)>, rerun: &str) -> Doc {
+    let summary = &shrunk.summary;
+    let longer = summary
+        .is_cut_short
+        .then_some("With a longer --for it can try more, and test each fault that is left.");
+    let mut out = title(&summary.violation) + paragraphs(summary.remarks()) + paragraphs(longer);
     if summary.returned() {
-        for fault in summary.kept.iter().take(LISTED) {
-            lines.push(style.wrap(&format!("- at {}, {}; {}", fault.at(), fault.what(), fault.finding()), 2));
+        out += summary.faults(LISTED);
+        if let Some((folder, fails_again)) = kept {
+            out += line(format!("One of its runs: {}", folder.join("report.html").display()));
+            if args.clock.simulate {
+                let replay = command(vec!["replay".to_owned(), folder.display().to_string()]);
+                let what = if fails_again {
+                    "fails every time"
+                } else {
+                    "was not repeated by a replay; this says why"
+                };
+                out += paragraph(format!("That run {what}:")) + code(&replay);
+            }
         }
-        lines.extend(summary.repetition().map(|repetition| style.wrap(&format!("- {repetition}"), 2)));
-        let page = kept.map(|(folder, _)| folder.join("report.html"));
-        lines.extend(page.map(|page| style.text(&format!("One of its runs: {}", page.display()))));
-        if let Some((folder, fails_again)) = kept.filter(|_| args.clock.simulate) {
-            let replay = command(vec!["replay".to_owned(), folder.display().to_string()]);
-            let what =
-                if fails_again { "fails every time" } else { "was not repeated by a replay; this says why" };
-            lines.push(style.text(&format!("That run {what}:\n  {replay}")));
-        }
-        lines.push(style.text(&format!("Run the small workload:\n  {rerun}")));
+        out += paragraph("Run the small workload:") + code(rerun);
     } else {
         let advice = "The failed run still proves its violation. A rare one needs more time to return";
-        lines.push(style.wrap(&format!("{advice}; {} has the whole schedule.", args.out.display()), 2));
+        out += paragraph(format!("{advice}; {} has the whole schedule.", args.out.display()));
     }
-    // Not wrapped, so that it can be searched for.
-    lines.push(format!("\n{}", style.paint(Paint::Strong, &style.text(&summary.sentence()))));
-    lines.join("\n")
+    out + gap() + line(painted(Paint::Strong, summary.sentence()))
 }

@@ -285,5 +285,6 @@ fn table(attempt: &TryOutcome, style: &Style) -> String {
         }
         vec![row.what.clone(), lines.join("\n")]
     });
-    style.table(&["", "→ asked   ← answered   = understood as"], &rows.collect::<Vec<_>>(), |_, _| None)
+    let table = reports::document::table(["", "→ asked   ← answered   = understood as"], rows);
+    table.terminal(style).trim_end().to_owned()
 }

@@ -5,7 +5,6 @@ use std::process::ExitCode;
 use std::time::Duration;
 
 use clap::Args;
-use comfy_table::{Table, presets};
 
 use super::names;
 use super::overrides::{OverrideArgs, show_assumed, show_errors};
@@ -125,9 +124,7 @@ fn schedule(workload: &Workload) -> String {
     if workload.faults.is_empty() {
         return "   no faults\n".to_owned();
     }
-    let mut table = Table::new();
-    table.load_style(presets::NOTHING);
-    table.set_header(["", "begins", "ends", "fault"]);
+    let mut rows = vec![["  ", "begins", "ends", "fault"].map(str::to_owned)];
     for fault in &workload.faults {
         let ends = match fault.until {
             // An operator's work without `for` takes as long as the system needs.
@@ -138,10 +135,9 @@ fn schedule(workload: &Workload) -> String {
             }
             until => until.map_or_else(|| "at the heal".to_owned(), seconds),
         };
-        table.add_row([String::new(), seconds(fault.at), ends, fault.label.clone()]);
+        rows.push([String::new(), seconds(fault.at), ends, fault.label.clone()]);
     }
-    let lines: Vec<String> = table.lines().map(|line| line.trim_end().to_owned()).collect();
-    lines.join("\n") + "\n"
+    histories::in_columns(&rows)
 }
 
 fn seconds(time: Duration) -> String {

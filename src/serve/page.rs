@@ -11,14 +11,14 @@ use super::entry::{Entry, Status};
 use super::index::{Index, Listed, MOST_FILES, MOST_FOLDERS};
 use super::layout::{self, Kind};
 use super::root::Root;
-use reports::page::{STYLE, shown};
-use reports::style::one_line;
+use reports::cells;
+use reports::document::html::{page, shown};
+use reports::document::{Doc, Text, link, list, painted, paragraph, paragraphs, table, title};
+use reports::style::{Paint, one_line};
 
 const OWN_STYLE: &str = include_str!("page.css");
 /// The most characters of a cell.
 const CELL_WIDTH: usize = 300;
-/// The number of rows that the browser lays out together, once they come into view.
-const GROUP: usize = 50;
 /// The last second of the year 9999. The clock of a file can say anything, and later times cannot be written.
 const LAST_TIME: Duration = Duration::from_secs(253_402_300_799);
 
@@ -55,51 +55,36 @@ impl Filter {
 }
 
 pub(super) fn render(root: &Root, folder: &Path, index: &Index, filter: &Filter) -> String {
-    let mut out = format!(
-        "<!doctype html>\n<html lang=\"en\">\n<head>\n<meta charset=\"utf-8\">\n\
-         <meta name=\"viewport\" content=\"width=device-width, initial-scale=1\">\n<link rel=\"icon\" href=\"data:,\">\n\
-         <title>{}</title>\n<style>\n{STYLE}{OWN_STYLE}</style>\n</head>\n<body>\n<header><h1>{}</h1></header>\n<main>\n",
-        name(folder),
-        way_up(root, folder),
+    let cut = format!(
+        "Only the nearest {MOST_FOLDERS} folders were searched. Open one of them to see all that it has."
     );
-    if index.is_cut_short {
-        let _ = writeln!(
-            out,
-            "<p class=\"missing\">Only the nearest {MOST_FOLDERS} folders were searched. Open one of them to see all that it has.</p>"
-        );
-    }
+    let mut out = paragraphs(index.is_cut_short.then(|| painted(Paint::Doubt, cut))).html();
     if layout::is_within_foreign(folder) {
-        out.push_str(
-            "<p>Nodes or a submission wrote the files here, so all of them are shown as text.</p>\n",
-        );
+        out += &paragraph("Nodes or a submission wrote the files here, so all of them are shown as text.")
+            .html();
     } else if index.entries.is_empty() {
-        out.push_str("<p>This folder has no runs, hunts or gradings. New ones appear when you reload.</p>\n");
+        out +=
+            &paragraph("This folder has no runs, hunts or gradings. New ones appear when you reload.").html();
     } else {
         // The folder of a run has just its own row.
         if index.entries.len() > 1 || index.entries[0].folder != folder {
-            out.push_str(&filters(root, &index.entries, filter));
+            out += &filters(root, &index.entries, filter);
         }
-        out.push_str(&table(root, &index.entries, filter));
+        out += &format!("<div id=\"index\">{}</div>\n", entries(root, &index.entries, filter).html());
     }
-    out.push_str(&files(root, index));
-    out.push_str("</main>\n</body>\n</html>\n");
-    out
+    let (head, files) = (title(way_up(root, folder)).html(), files(root, index).html());
+    let body = format!("<header>{head}</header>\n<main>\n{out}<div id=\"files\">{files}</div>\n</main>\n");
+    page(&name(folder), "'none'", OWN_STYLE, &body)
 }
 
 fn name(path: &Path) -> String {
-    shown(&path.file_name().unwrap_or(path.as_os_str()).to_string_lossy())
-}
-
-fn cell(text: &str) -> String {
-    shown(&one_line(text, CELL_WIDTH))
+    path.file_name().unwrap_or(path.as_os_str()).to_string_lossy().into_owned()
 }
 
 /// The path of `folder`, with a link to each folder above it.
-fn way_up(root: &Root, folder: &Path) -> String {
+fn way_up(root: &Root, folder: &Path) -> Text {
     let above = folder.ancestors().skip(1).take_while(|above| above.starts_with(root.path()));
-    above.fold(name(folder), |below, above| {
-        format!("<a href=\"{}\">{}</a> / {below}", root.address(above), name(above))
-    })
+    above.fold(name(folder).into(), |below, above| link(&root.address(above), name(above)) + " / " + below)
 }
 
 fn filters(root: &Root, entries: &[Entry], filter: &Filter) -> String {
@@ -132,63 +117,52 @@ fn filters(root: &Root, entries: &[Entry], filter: &Filter) -> String {
     )
 }
 
-fn table(root: &Root, entries: &[Entry], filter: &Filter) -> String {
-    let rows: Vec<String> =
-        entries.iter().filter(|entry| filter.takes(root, entry)).map(|entry| row(root, entry)).collect();
-    if rows.is_empty() {
-        return "<p>Nothing matches these filters. <a href=\"?\">Show all</a></p>\n".to_owned();
+fn entries(root: &Root, entries: &[Entry], filter: &Filter) -> Doc {
+    let rows = entries.iter().filter(|entry| filter.takes(root, entry)).map(|entry| row(root, entry));
+    match table(["verdict", "name", "result", "time (UTC)"], rows) {
+        none if none.is_empty() => {
+            paragraph(Text::from("Nothing matches these filters. ") + link("?", "Show all"))
+        }
+        table => table,
     }
-    let groups: String =
-        rows.chunks(GROUP).map(|rows| format!("<tbody>\n{}</tbody>\n", rows.concat())).collect();
-    let heads =
-        ["verdict", "name", "result", "time (UTC)"].map(|head| format!("<th scope=\"col\">{head}</th>"));
-    format!("<table id=\"index\">\n<thead><tr>{}</tr></thead>\n{groups}</table>\n", heads.concat())
 }
 
-fn row(root: &Root, entry: &Entry) -> String {
+fn row(root: &Root, entry: &Entry) -> Vec<Text> {
     let Entry { folder, kind, status, name, page, time, facts, remark } = entry;
+    let cell = |text: &str| Text::from(one_line(text, CELL_WIDTH));
+    let paint = match status {
+        Status::Judged(verdict) => Paint::of(*verdict),
+        Status::Graded => Paint::Strong,
+        Status::Unfinished => Paint::Faint,
+        Status::Unreadable => Paint::Doubt,
+    };
+    let page = root.address(&page.map_or_else(|| folder.clone(), |page| folder.join(page)));
+    let name = link(&page, cell(if name.trim().is_empty() { "(no name)" } else { name }));
+    let facts = cell(&facts.iter().fold(kind.name().to_owned(), |all, fact| all + " · " + fact));
+    let path = root.shown(folder);
+    let path = link(&root.address(folder), cell(if path.is_empty() { "." } else { &path }));
     let time = *time.clamp(&SystemTime::UNIX_EPOCH, &(SystemTime::UNIX_EPOCH + LAST_TIME));
-    let place = Some(root.shown(folder)).filter(|place| !place.is_empty());
-    format!(
-        "<tr><td><span class=\"{0}\">{0}</span></td><td><a href=\"{1}\">{2}</a><small>{3}</small></td>\
-         <td>{4}<small><a href=\"{5}\">{6}</a></small></td><td>{7}</td></tr>\n",
-        status.name(),
-        root.address(&page.map_or_else(|| folder.clone(), |page| folder.join(page))),
-        cell(if name.trim().is_empty() { "(no name)" } else { name }),
-        cell(&facts.iter().fold(kind.name().to_owned(), |all, fact| all + " · " + fact)),
-        cell(remark),
-        root.address(folder),
-        cell(place.as_deref().unwrap_or(".")),
+    cells![
+        painted(paint, status.name()),
+        name + painted(Paint::Faint, facts),
+        cell(remark) + painted(Paint::Faint, path),
         humantime::format_rfc3339_seconds(time).to_string().replace('T', " ").trim_end_matches('Z'),
-    )
+    ]
 }
 
-fn files(root: &Root, index: &Index) -> String {
-    if index.files.is_empty() {
-        return String::new();
-    }
-    let mut out = String::from("<h2>Files</h2>\n<ul id=\"files\">\n");
-    for (path, listed) in index.files.iter().take(MOST_FILES) {
-        let (address, name) = (root.address(path), name(path));
-        let _ = match listed {
-            Listed::Folder => writeln!(out, "<li><a href=\"{address}\">{name}/</a></li>"),
-            Listed::File { bytes } => {
-                writeln!(
-                    out,
-                    "<li><a href=\"{address}\">{name}</a> <span class=\"faint\">{}</span></li>",
-                    size(*bytes)
-                )
-            }
-            Listed::NotServed => {
-                writeln!(out, "<li>{name} <span class=\"faint\">not a file of the served folder</span></li>")
-            }
-        };
-    }
-    out.push_str("</ul>\n");
-    if index.files.len() > MOST_FILES {
-        let _ = writeln!(out, "<p class=\"missing\">The folder has more files than these {MOST_FILES}.</p>");
-    }
-    out
+fn files(root: &Root, index: &Index) -> Doc {
+    let items = index.files.iter().take(MOST_FILES).map(|(path, listed)| match listed {
+        Listed::Folder => link(&root.address(path), name(path) + "/"),
+        Listed::File { bytes } => {
+            link(&root.address(path), name(path)) + " " + painted(Paint::Faint, size(*bytes))
+        }
+        Listed::NotServed => {
+            Text::from(name(path)) + painted(Paint::Faint, " not a file of the served folder")
+        }
+    });
+    let more = (index.files.len() > MOST_FILES)
+        .then(|| format!("The folder has more files than these {MOST_FILES}."));
+    list(items).under("Files") + paragraphs(more.map(|more| painted(Paint::Doubt, more)))
 }
 
 fn size(bytes: u64) -> String {

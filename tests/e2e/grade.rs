@@ -122,9 +122,9 @@ fn a_right_a_wrong_and_an_empty_submission_get_their_points() {
         }
         assert!(feedback.contains("The operations that prove it"), "{feedback}");
         assert!(read("out/submissions/max/feedback.md").contains("it has no node.sh"));
-        for (name, mark) in [("ann", "passed"), ("bob", "failed")] {
+        for (name, mark) in [("ann", "valid"), ("bob", "invalid")] {
             let (index, link) =
-                (read("out/index.html"), format!("class=\"{mark}\" href=\"submissions/{name}/"));
+                (read("out/index.html"), format!("class=\"{mark}\"><a href=\"submissions/{name}/"));
             let page = index.split_once(&link).unwrap().1.split('"').next().unwrap();
             assert!(read(&format!("out/submissions/{name}/{page}")).contains("The whole run"));
         }

@@ -74,7 +74,7 @@ impl Server {
 
     /// The verdict and the link of each row, sorted.
     fn rows(&self, path: &str) -> Vec<String> {
-        let row = Regex::new(r#"<tr><td><span class="(\w+)">.*?href="([^"]+)""#).unwrap();
+        let row = Regex::new(r#"<tr><td [^>]*><[^>]*>(\w+)<.*?href="([^"]+)""#).unwrap();
         let page = self.get(path).body;
         let mut rows: Vec<_> =
             row.captures_iter(&page).map(|row| format!("{} {}", &row[1], &row[2])).collect();

@@ -20,7 +20,8 @@ use tokio::sync::broadcast::error::RecvError;
 
 use super::view::Message;
 use super::{Lab, POLL, Refusal, RunCommand, check, node, openapi, request, saved};
-use reports::page::{DRAWING, STYLE};
+use reports::document::html::STYLE;
+use reports::page::DRAWING;
 
 type Answer = Result<Body<Json>, Refusal>;
 type App = State<Arc<Lab>>;

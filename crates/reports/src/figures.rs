@@ -1,20 +1,20 @@
 //! Formats the measurements of checks. `availability` and `staleness` have special formats; all others are
-//! shown as a line, a table if it fits, or a list.
+//! shown as lines and tables.
 
 use std::collections::BTreeMap;
-use std::fmt::Write as _;
 
 use checks::Measures;
 use serde_json::{Map, Value as Json};
 
+use super::document::{Doc, detail, more, paragraph, paragraphs, table};
 use super::evidence::{duration, json_text, scalar};
 use super::in_order;
 use super::results::{CheckRow, FaultRow, Results};
-use super::style::{Paint, Style};
 use super::verdict::is_link_fault;
+use crate::cells;
 
-/// Maximum number of faults in the availability table; those with the most unanswered operations are shown.
-const SHOWN_FAULTS: usize = 8;
+/// Maximum number of faults in a table for the terminal.
+pub const SHOWN_FAULTS: usize = 8;
 /// Maximum number of sentences about recovery, slowest first.
 const SHOWN_RECOVERIES: usize = 4;
 
@@ -27,23 +27,19 @@ const RENAMED: [(&str, Option<&str>); 2] = [
     ("stale_worst_lag_events", None),
 ];
 
-/// Formats the measurements of all checks.
-pub fn section(results: &Results, style: &Style) -> String {
-    let mut out = String::new();
+/// Formats the measurements of all checks. Of the phases under faults it shows the `most` with unanswered operations.
+pub fn section(results: &Results, most: usize) -> Doc {
+    let mut out = Doc::default();
     for check in &results.checks {
         let text = match check.measures() {
             // Shown in the head of the summary.
             Measures::Agreement if check.stats.keys().all(|name| name == "converged_ms") => continue,
-            Measures::Availability => availability(check, results, style),
-            Measures::Staleness => staleness(check, style),
-            Measures::Failover => many_failovers(check, style),
+            Measures::Availability => availability(check, results, most),
+            Measures::Staleness => staleness(check),
+            Measures::Failover => many_failovers(check),
             Measures::Agreement | Measures::Other => None,
         };
-        let text = text.unwrap_or_else(|| generic(&check.stats, style));
-        if !text.is_empty() {
-            let heading = style.paint(Paint::Strong, &style.text(&format!("{} measured", check.name)));
-            let _ = write!(out, "\n{heading}\n{text}");
-        }
+        out += text.unwrap_or_else(|| generic(&check.stats)).under(format!("{} measured", check.name));
     }
     out
 }
@@ -52,26 +48,19 @@ fn number(row: &Json, name: &str) -> Option<f64> {
     row.get(name)?.as_f64()
 }
 
-fn availability(check: &CheckRow, results: &Results, style: &Style) -> Option<String> {
+fn availability(check: &CheckRow, results: &Results, most: usize) -> Option<Doc> {
     let list = |name: &str| check.stats.get(name).and_then(Json::as_array);
     let (phases, operations, recovery) = (list("phases")?, list("operations")?, list("recovery")?);
     let mut rows = Vec::new();
-    let hidden = phases.len().saturating_sub(SHOWN_FAULTS + 2);
-    let kept = worst_phases(phases)?;
+    let hidden = phases.len().saturating_sub(2).saturating_sub(most);
+    let kept = worst_phases(phases, most)?;
     for phase in phases.iter().filter(|phase| hidden == 0 || kept.contains(phase)) {
         rows.push(counts(phase.get("phase")?.as_str()?.to_owned(), phase)?);
     }
     for operation in operations {
         rows.push(counts(format!("every {}", operation.get("f")?.as_str()?), operation)?);
     }
-    if rows.is_empty() {
-        return Some(String::new());
-    }
-    let headers = ["phase", "ok", "fail", "info", "p50 ms", "p99 ms", "max ms"];
-    let mut out = format!("{}\n", style.table(&headers, &rows, |_, _| None));
-    if hidden > 0 {
-        let _ = writeln!(out, "and {hidden} more phases in results.json");
-    }
+    let header = cells!["phase", "ok", "fail", "info", "p50 ms", detail("p90 ms"), "p99 ms", "max ms"];
     let on_links = |fault: &&FaultRow| is_link_fault(fault);
     let faults_on_links: Vec<&str> =
         results.faults.iter().filter(on_links).map(|fault| fault.label.as_str()).collect();
@@ -79,14 +68,12 @@ fn availability(check: &CheckRow, results: &Results, style: &Style) -> Option<St
         .iter()
         .filter_map(|operation| operation["f"].as_str())
         .any(|f| !loads::spec(f).is_answered);
-    for sentence in recoveries(recovery, &faults_on_links, is_chat)? {
-        let _ = writeln!(out, "{}", style.wrap(&sentence, 2));
-    }
-    Some(out)
+    let recoveries = paragraphs(recoveries(recovery, &faults_on_links, is_chat)?);
+    Some(table(header, rows) + more(hidden, "phases in results.json") + recoveries)
 }
 
 /// The phases without faults, and those of the faults with the largest share of unanswered operations.
-fn worst_phases(phases: &[Json]) -> Option<Vec<Json>> {
+fn worst_phases(phases: &[Json], most: usize) -> Option<Vec<Json>> {
     let mut faults: Vec<(f64, &Json)> = Vec::new();
     let mut kept = Vec::new();
     for phase in phases {
@@ -98,7 +85,7 @@ fn worst_phases(phases: &[Json]) -> Option<Vec<Json>> {
         faults.push(((fail + info) / (ok + fail + info).max(1.0), phase));
     }
     faults.sort_by(|one, other| other.0.total_cmp(&one.0));
-    kept.extend(faults.into_iter().take(SHOWN_FAULTS).map(|(_, phase)| phase.clone()));
+    kept.extend(faults.into_iter().take(most).map(|(_, phase)| phase.clone()));
     Some(kept)
 }
 
@@ -107,7 +94,7 @@ fn counts(name: String, row: &Json) -> Option<Vec<String>> {
     for count in ["ok", "fail", "info"] {
         cells.push(row.get(count)?.as_u64()?.to_string());
     }
-    for latency in ["p50_ms", "p99_ms", "max_ms"] {
+    for latency in ["p50_ms", "p90_ms", "p99_ms", "max_ms"] {
         cells.push(number(row, latency).map_or_else(|| "–".to_owned(), |ms| format!("{ms:.1}")));
     }
     Some(cells)
@@ -165,7 +152,7 @@ fn recoveries(rows: &[Json], faults_on_links: &[&str], is_chat: bool) -> Option<
     Some(lines)
 }
 
-fn staleness(check: &CheckRow, style: &Style) -> Option<String> {
+fn staleness(check: &CheckRow) -> Option<Doc> {
     let ages = check.stats.get("by_age")?.as_array()?;
     let share = check.stats.get("p_stale")?.as_f64()?;
     let mut rows = Vec::new();
@@ -186,14 +173,14 @@ fn staleness(check: &CheckRow, style: &Style) -> Option<String> {
         }
     }
     if reads == 0 {
-        return Some(String::new());
+        return Some(Doc::default());
     }
     if stale == 0 {
         let line = format!(
             "None of {reads} reads was stale: each showed the write of the highest version acknowledged, at any node, \
              before it was asked, or a higher one."
         );
-        return Some(format!("{}\n", style.wrap(&line, 2)));
+        return Some(paragraph(line));
     }
     let behind = check.stats.get("behind_ms")?;
     let versions = check.stats.get("versions_behind").and_then(|versions| number(versions, "max"))?;
@@ -205,12 +192,11 @@ fn staleness(check: &CheckRow, style: &Style) -> Option<String> {
         duration(number(behind, "p50")?),
         duration(number(behind, "max")?)
     );
-    let headers = ["key last acknowledged", "reads", "stale", "P(stale)"];
-    Some(format!("{}\n{}\n", style.wrap(&line, 2), style.table(&headers, &rows, |_, _| None)))
+    Some(paragraph(line) + table(["key last acknowledged", "reads", "stale", "P(stale)"], rows))
 }
 
 /// If a log has more failovers than can be shown: those after which publishers waited longest.
-fn many_failovers(check: &CheckRow, style: &Style) -> Option<String> {
+fn many_failovers(check: &CheckRow) -> Option<Doc> {
     let rows = check.stats.get("failover")?.as_array()?;
     if rows.len() <= SHOWN_FAULTS {
         return None;
@@ -232,28 +218,25 @@ fn many_failovers(check: &CheckRow, style: &Style) -> Option<String> {
         "Of {} faults these are the {SHOWN_FAULTS} after which publishers waited longest; {median}.",
         rows.len()
     );
-    Some(format!("{}{}\n", generic(&stats, style), style.wrap(&line, 2)))
+    Some(generic(&stats) + paragraph(line))
 }
 
 fn percent(share: f64) -> String {
     format!("{:.1}%", share * 100.0)
 }
 
-/// Formats single values as a line, and rows with equal columns as a table if it fits, otherwise as a list.
-fn generic(stats: &Map<String, Json>, style: &Style) -> String {
+/// Formats single values as a line, and rows with equal columns as a table.
+fn generic(stats: &Map<String, Json>) -> Doc {
     let nested = |value: &Json| value.is_object() || value.is_array();
     let (tables, plain): (Map<String, Json>, Map<String, Json>) =
         // Booleans are reported in sentences elsewhere.
         stats.clone().into_iter().filter(|(_, value)| !value.is_boolean()).partition(|(_, value)| nested(value));
-    let mut out = String::new();
     let renamed = |(name, value): (String, Json)| match RENAMED.iter().find(|(field, _)| *field == name) {
         Some((_, words)) => words.map(|words| (words.to_owned(), value)),
         None => Some((name, value)),
     };
     let plain: Map<String, Json> = plain.into_iter().filter_map(renamed).collect();
-    if !plain.is_empty() {
-        let _ = writeln!(out, "{}", style.wrap(&json_text(&Json::Object(plain)), 2));
-    }
+    let mut out = paragraph(json_text(&Json::Object(plain)));
     // Objects become rows of a common table; each list of objects becomes its own table.
     let mut named = Vec::new();
     for (name, value) in &tables {
@@ -261,18 +244,12 @@ fn generic(stats: &Map<String, Json>, style: &Style) -> String {
             Json::Object(row) if !row.values().any(nested) => named.push((name.replace('_', " "), row)),
             Json::Array(items) if !items.is_empty() && items.iter().all(flat) => {
                 let rows = items.iter().filter_map(Json::as_object).map(|row| (String::new(), row)).collect();
-                let _ = writeln!(out, "{}:\n{}", style.text(&name.replace('_', " ")), grid(rows, style));
+                out += paragraph(format!("{}:", name.replace('_', " "))) + grid(rows);
             }
-            other => {
-                let line = format!("{}: {}", name.replace('_', " "), json_text(other));
-                let _ = writeln!(out, "{}", style.wrap(&line, 2));
-            }
+            other => out += paragraph(format!("{}: {}", name.replace('_', " "), json_text(other))),
         }
     }
-    if !named.is_empty() {
-        let _ = writeln!(out, "{}", grid(named, style));
-    }
-    out
+    out + grid(named)
 }
 
 fn flat(item: &Json) -> bool {
@@ -280,25 +257,16 @@ fn flat(item: &Json) -> bool {
         .is_some_and(|row| !row.is_empty() && row.values().all(|cell| !cell.is_object() && !cell.is_array()))
 }
 
-fn grid(rows: Vec<(String, &Map<String, Json>)>, style: &Style) -> String {
+fn grid(rows: Vec<(String, &Map<String, Json>)>) -> Doc {
     let columns: Vec<&String> = histories::unique(rows.iter().flat_map(|(_, row)| row.keys())).collect();
     let named = rows.iter().any(|(name, _)| !name.is_empty());
     let lead = |text: &str| named.then(|| text.to_owned());
-    let headers: Vec<String> =
-        lead("").into_iter().chain(columns.iter().map(|column| column.replace('_', " "))).collect();
-    let headers: Vec<&str> = headers.iter().map(String::as_str).collect();
+    let header = lead("").into_iter().chain(columns.iter().map(|column| column.replace('_', " ")));
     let cells = |(name, row): &(String, &Map<String, Json>)| {
         let cells = columns.iter().map(|column| row.get(*column).map_or_else(|| "–".to_owned(), scalar));
         lead(name).into_iter().chain(cells).collect::<Vec<_>>()
     };
-    let table: Vec<Vec<String>> = rows.iter().map(cells).collect();
-    if style.fits(&headers, &table) {
-        return style.table(&headers, &table, |_, _| None);
-    }
-    let line = |(name, row): &(String, &Map<String, Json>)| {
-        style.wrap(&format!("- {name} {}", json_text(&Json::Object((*row).clone()))), 2)
-    };
-    rows.iter().map(line).collect::<Vec<_>>().join("\n")
+    table(header, rows.iter().map(cells))
 }
 
 #[cfg(test)]
@@ -306,6 +274,7 @@ mod tests {
     use serde_json::json;
 
     use super::*;
+    use crate::Style;
 
     fn stats(json: Json) -> Map<String, Json> {
         json.as_object().cloned().unwrap()
@@ -358,8 +327,8 @@ mod tests {
             why_unknown: None,
             stats: stats(json!({"failover": rows(count)})),
         };
-        assert_eq!(many_failovers(&check(8), &Style::PLAIN), None);
-        let text = many_failovers(&check(20), &Style::PLAIN).unwrap();
+        assert!(many_failovers(&check(8)).is_none());
+        let text = many_failovers(&check(20)).unwrap().terminal(&Style::PLAIN);
         let shown: Vec<&str> = text.lines().filter(|line| line.contains("kill")).collect();
         assert_eq!(shown.len(), 8, "{text}");
         assert!(shown[0].contains("kill 3 ") && shown[7].contains("kill 19"), "{text}");
@@ -370,31 +339,13 @@ mod tests {
     }
 
     #[test]
-    fn unknown_figures_are_only_wrapped_between_words() {
-        let narrow = Style { width: 40, ..Style::PLAIN };
-        let row =
-            json!({"first_quantile": 1.5, "second_quantile": 22, "third": "unbelievable", "incomparable": 4});
-        let text = generic(
-            &stats(json!({"total": 3, "shares": [row.clone(), row], "deep": {"a": {"b": 1}}})),
-            &narrow,
-        );
-        insta::assert_snapshot!(text, @r"
-        total 3
-        shares:
-        - first quantile 1.5, second quantile
-          22, third unbelievable, incomparable 4
-        - first quantile 1.5, second quantile
-          22, third unbelievable, incomparable 4
-        deep: a b 1
-        ");
-        let text = generic(&stats(json!({"queue": {"p50": 1, "p99": 4.25}, "disk": {"p50": 7}})), &narrow);
-        insta::assert_snapshot!(text, @r"
-        ┌───────┬─────┬──────┐
-        │       ┆ p50 ┆  p99 │
-        ╞═══════╪═════╪══════╡
-        │ queue ┆   1 ┆ 4.25 │
-        │ disk  ┆   7 ┆    – │
-        └───────┴─────┴──────┘
-        ");
+    fn figures_of_any_shape_are_shown() {
+        let figures = json!({"total": 3, "shares": [{"first_one": 1.5}], "deep": {"a": {"b": 1}},
+            "queue": {"p50": 1, "p99": 4.25}, "disk": {"p50": 7}});
+        let text = generic(&stats(figures)).markdown();
+        for part in ["total 3", "| first one |", "deep: a b 1", "| queue | 1 | 4.25 |", "| disk | 7 | – |"]
+        {
+            assert!(text.contains(part), "{text}");
+        }
     }
 }

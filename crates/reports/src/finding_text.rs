@@ -1,4 +1,4 @@
-//! A finding as text: its title, and below it rows with a label each.
+//! A finding as a document: its title, and below it fields with a label each.
 //!
 //! ```text
 //! The replicas disagree on 28 keys [diverged]
@@ -7,23 +7,21 @@
 //!   cause: …
 //! ```
 
-use std::fmt::Write as _;
-
+use super::document::{
+    Doc, Text, brief, code, detail, field, heading, line, list, literal, painted, paragraph, paragraphs,
+    with_code,
+};
 use super::finding::Finding;
-use super::shorten;
-use super::style::{Paint, Style, shortened};
-use checks::list;
+use super::style::Paint;
 
-/// The columns that a label takes, with its colon and a blank.
-const MARGIN: usize = 9;
-/// Maximum number of faults shown.
+/// Maximum number of faults that a terminal and JUnit name.
 const SHOWN_FAULTS: usize = 3;
 /// Maximum number of lines for a story and its cause in the shortened form.
 const FEW_LINES: usize = 3;
 
 /// What the report around a finding adds to it, or takes from it.
 #[derive(Default)]
-pub struct Context {
+pub(crate) struct Context {
     /// Where it was found: `in outage (shown here) and chaos`.
     pub found: Option<String>,
     /// The command that shows the report of the example.
@@ -32,152 +30,112 @@ pub struct Context {
     pub has_ending: bool,
 }
 
-/// How much of a finding is shown. Each has all of the ones before it.
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-enum Detail {
-    Least,
-    Sentences,
-    Proof,
-    All,
+/// All that follows the heading of a finding.
+pub fn body(finding: &Finding) -> Doc {
+    opening(finding, None) + story(finding) + proof(finding) + also(finding) + advice(finding, "next")
 }
-
-#[derive(Clone, Copy, PartialEq, Eq)]
-pub enum Shape {
-    /// Wrapped.
-    Sentences,
-    /// Lines in columns, which are only wrapped if they are too long.
-    Lines,
-    /// Never wrapped, so that it can be copied.
-    Command,
-}
-
-/// The least detail that has the row, its label, its shape and its text.
-type Row = (Detail, &'static str, Shape, String);
 
 /// The forms of a finding, each shorter than the previous one, down to a single line.
-pub fn forms(finding: &Finding, context: &Context, style: &Style) -> Vec<String> {
+pub(crate) fn forms(finding: &Finding, context: &Context) -> Vec<Doc> {
     let rest = Finding { cause: String::new(), hint: String::new(), ..finding.clone() };
     let finding = if context.has_ending { &rest } else { finding };
-    let paint = if finding.is_allowed { Paint::Strong } else { Paint::Bad };
-    let heading = format!("\n{}\n", style.paint(paint, &style.wrap(finding.heading(), 2)));
-    let form = |middle: &[Row], most: Detail| {
-        let rows = [&opening(finding, context), middle, &closing(finding, context)].concat();
-        heading.clone() + &text(&rows, most, style)
+    let form = |middle: Doc| {
+        heading(painted((!finding.is_allowed).then_some(Paint::Bad), finding.heading()))
+            + opening(finding, context.found.as_deref())
+            + middle
+            + advice(finding, if context.has_ending { "more" } else { "next" })
+            + field(
+                if finding.explain().is_some() { "" } else { "next" },
+                context.report.iter().map(line).collect(),
+            )
     };
+    let without_nodes = Finding { nodes: Vec::new(), now: String::new(), ..finding.clone() };
     let label = if finding.cause.is_empty() { "proof" } else { "cause" };
-    let few = shortened(&finding.in_short(), FEW_LINES * (style.width - 2 * MARGIN));
-    let mut forms: Vec<String> =
-        [Detail::All, Detail::Proof, Detail::Sentences].map(|most| form(&of_case(finding), most)).into();
-    forms.push(form(&[(Detail::Least, label, Shape::Sentences, few)], Detail::Least));
-    forms.extend(context.has_ending.then(|| form(&[], Detail::Least)));
+    let mut forms = vec![
+        form(story(finding) + proof(finding) + also(finding)),
+        form(story(finding) + proof(&without_nodes) + also(finding)),
+        form(story(finding) + also(finding)),
+        form(field(label, brief(FEW_LINES, finding.in_short(), ""))),
+    ];
+    forms.extend(context.has_ending.then(|| form(Doc::default())));
     // The kind stays, however much of the sentence is cut.
-    let kind = format!(" [{}]", finding.kind);
-    let (sentence, end) =
-        finding.heading().split_at(finding.heading().rfind(&kind).unwrap_or(finding.heading().len()));
-    forms.push(style.line(sentence, end));
+    let (title, kind) = (finding.heading(), format!(" [{}]", finding.kind));
+    let (sentence, end) = title.split_at(title.rfind(&kind).unwrap_or(title.len()));
+    forms.push(brief(1, sentence, end));
     forms
 }
 
 /// The last lines of a report, which no terminal has scrolled away: why it failed, and one next step. Without a known cause, they
 /// repeat what happened.
-pub fn ending(finding: &Finding, has_others: bool, page: Option<&str>, style: &Style) -> String {
-    let (label, why) = match finding.cause.as_str() {
-        "" => ("seen", shortened(&finding.in_short(), FEW_LINES * (style.width - 2 * MARGIN))),
-        cause => ("cause", cause.to_owned()),
+pub(crate) fn ending(finding: &Finding, has_others: bool, page: Option<&str>) -> Doc {
+    let why = match finding.cause.as_str() {
+        "" => field("seen", brief(FEW_LINES, finding.in_short(), "")),
+        cause => field("cause", paragraph(cause)),
     };
-    let first = if has_others {
-        style.wrap(&format!("Begin with [{}]:", finding.kind), 2) + "\n"
-    } else {
-        String::new()
-    };
-    let next = page.map(|page| format!("open {page}")).unwrap_or_default();
-    first
-        + &row(label, Shape::Sentences, &why, style)
-        + &row("hint", Shape::Sentences, &finding.hint, style)
-        + &row("next", Shape::Command, &next, style)
+    paragraphs(has_others.then(|| format!("Begin with [{}]:", finding.kind)))
+        + why
+        + field("hint", paragraph(&finding.hint))
+        + field("next", page.iter().map(|page| line(format!("open {page}"))).collect())
 }
 
 /// A kind of violation that came with the finding above it.
-pub fn related(finding: &Finding, style: &Style) -> String {
-    let heading = style.paint(Paint::Strong, &style.wrap(&format!("Also: {}", finding.heading()), 2));
-    let rows = [opening(finding, &Context::default()), of_case(finding)].concat();
-    format!("\n{heading}\n{}", text(&rows, Detail::All, style))
+pub(crate) fn related(finding: &Finding) -> Doc {
+    heading(format!("Also: {}", finding.heading())) + opening(finding, None) + story(finding) + proof(finding)
 }
 
-/// The cause and the proof, as they are, for a file.
-pub fn case(finding: &Finding) -> String {
-    let rows = of_case(finding).into_iter().filter(|(.., text)| !text.is_empty());
-    rows.map(|(_, label, _, text)| if label.is_empty() { text + "\n" } else { format!("{label}: {text}\n") })
-        .collect()
+/// Where it was `found`, by default by which checks, and the rule.
+pub(crate) fn opening(finding: &Finding, found: Option<&str>) -> Doc {
+    let checks = (!finding.checks.is_empty()).then(|| format!("by {}", checks::list(&finding.checks)));
+    field("found", paragraphs(found.or(checks.as_deref())))
+        + field("rule", paragraph(with_code(&finding.rule)))
 }
 
-fn opening(finding: &Finding, context: &Context) -> Vec<Row> {
-    let found = context.found.clone().unwrap_or_else(|| format!("by {}", list(&finding.checks)));
-    vec![
-        (Detail::Least, "found", Shape::Sentences, found),
-        (Detail::Least, "rule", Shape::Sentences, finding.rule.clone()),
-    ]
+/// What happened in one case, and why.
+pub(crate) fn story(finding: &Finding) -> Doc {
+    field("cause", paragraph(&finding.cause))
+        + field("log", paragraph(&finding.logged))
+        + field("proof", paragraph(&finding.story))
 }
 
-fn of_case(finding: &Finding) -> Vec<Row> {
-    let mut faults: Vec<String> = finding.faults.iter().take(SHOWN_FAULTS).cloned().collect();
-    if finding.faults.len() > SHOWN_FAULTS {
-        faults.push(format!("and {} more", finding.faults.len() - SHOWN_FAULTS));
+/// The operations of that case, and their circumstances.
+pub(crate) fn proof(finding: &Finding) -> Doc {
+    let (mut faults, hidden) = faults(finding);
+    let last = faults.pop().map(|last| Text::from(last) + detail(hidden));
+    let introduction = (!finding.proof.is_empty()).then(|| detail("The operations that prove it:"));
+    field("", paragraphs(introduction) + code(&finding.proof.join("\n")) + code(&finding.diagram))
+        + field("node", paragraph(finding.nodes.join(", ")))
+        + field("faults", items(faults.iter().map(Text::from).chain(last).collect()))
+        + field("at end", items(finding.now.lines().map(Text::from).collect()))
+}
+
+/// The faults that are named, the last of which may be `and 2 more`, and then the names of those two.
+pub(crate) fn faults(finding: &Finding) -> (Vec<String>, String) {
+    match finding.faults.split_at_checked(SHOWN_FAULTS) {
+        Some((named, hidden @ [_, ..])) => {
+            ([named, &[format!("and {} more", hidden.len())]].concat(), format!(": {}", hidden.join("; ")))
+        }
+        _ => (finding.faults.clone(), String::new()),
     }
-    vec![
-        (Detail::Sentences, "cause", Shape::Sentences, finding.cause.clone()),
-        (Detail::Sentences, "log", Shape::Sentences, finding.logged.clone()),
-        (Detail::Sentences, "proof", Shape::Sentences, finding.story.clone()),
-        (Detail::Proof, "", Shape::Lines, finding.proof.join("\n")),
-        (Detail::Proof, "", Shape::Lines, finding.diagram.clone()),
-        (Detail::All, "node", Shape::Sentences, finding.nodes.join(", ")),
-        (Detail::Proof, "faults", Shape::Lines, faults.join("\n")),
-        (Detail::All, "at end", Shape::Lines, finding.now.clone()),
-    ]
 }
 
-fn closing(finding: &Finding, context: &Context) -> Vec<Row> {
-    let separator = if finding.related.iter().all(|other| other.title.is_empty()) { ", " } else { "\n" };
-    let related: Vec<&str> = finding.related.iter().map(Finding::heading).collect();
-    let next: Vec<String> = finding.explain().into_iter().chain(context.report.clone()).collect();
-    vec![
-        (Detail::Sentences, "also", Shape::Lines, related.join(separator)),
-        (Detail::Least, "hint", Shape::Sentences, finding.hint.clone()),
-        (Detail::Least, if context.has_ending { "more" } else { "next" }, Shape::Command, next.join("\n")),
-    ]
-}
-
-fn text(rows: &[Row], most: Detail, style: &Style) -> String {
-    let shown = rows.iter().filter(|(detail, ..)| *detail <= most);
-    shown.map(|(_, label, shape, text)| row(label, *shape, text, style)).collect()
-}
-
-/// `text` beside its label, with a final newline; nothing if it is empty.
-pub fn row(label: &str, shape: Shape, text: &str, style: &Style) -> String {
-    let inner = Style { width: style.width - MARGIN, ..*style };
-    let text = style.text(&shorten::text(text));
-    let fit = |line: &str| match shape {
-        Shape::Lines if line.chars().count() > inner.width => broken(&inner.wrap(line, 2), &inner),
-        Shape::Sentences => broken(&inner.wrap(line, 0), &inner),
-        Shape::Lines | Shape::Command => vec![line.to_owned()],
-    };
-    let mut label = if label.is_empty() { String::new() } else { format!("{label}:") };
-    let mut out = String::new();
-    for line in text.lines().flat_map(fit) {
-        let margin = " ".repeat(MARGIN - 1 - label.len());
-        let painted = if label.is_empty() { String::new() } else { style.paint(Paint::Faint, &label) };
-        let _ = writeln!(out, "{}", format!("{margin}{painted} {line}").trim_end());
-        label.clear();
+fn also(finding: &Finding) -> Doc {
+    let rule =
+        |other: &Finding| if other.rule.is_empty() { String::new() } else { format!(" ({})", other.rule) };
+    let each = finding.related.iter().map(|other| Text::from(other.heading()) + detail(rule(other)));
+    // In a summary of several runs they are only kinds, which share a line.
+    match finding.related.iter().all(|other| other.title.is_empty()) {
+        true => field("also", paragraphs(each.reduce(|all, next| all + ", " + next))),
+        false => field("also", items(each.collect())),
     }
-    out
 }
 
-/// The lines of `text`, with words broken that are wider than a line.
-fn broken(text: &str, style: &Style) -> Vec<String> {
-    let of_line = |line: &str| {
-        let letters: Vec<char> = line.chars().collect();
-        // A piece may begin with what CI takes for a command.
-        letters.chunks(style.width).map(|piece| style.text(&String::from_iter(piece))).collect::<Vec<_>>()
-    };
-    text.lines().flat_map(of_line).collect()
+/// The workload's hint, and under `label` where to read more.
+pub(crate) fn advice(finding: &Finding, label: &'static str) -> Doc {
+    let explain = |command| line(literal(command) + detail(" has an example and the usual causes."));
+    field("hint", paragraph(with_code(&finding.hint)))
+        + field(label, finding.explain().map(explain).unwrap_or_default())
+}
+
+fn items(items: Vec<Text>) -> Doc {
+    if items.len() > 1 { list(items) } else { paragraphs(items) }
 }

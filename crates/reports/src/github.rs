@@ -84,7 +84,7 @@ fn message(check: &CheckRow, checks: &[CheckRow]) -> Option<String> {
 /// Appends as many sections of the run as fit to a step's summary.
 pub fn append_summary(results: &Results, path: &Path) -> io::Result<()> {
     let taken = fs::metadata(path).map_or(0, |metadata| metadata.len());
-    let text = fitting(&markdown::sections(results), SUMMARY_LIMIT.saturating_sub(taken));
+    let text = fitting(&markdown::document(results).markdown_sections(), SUMMARY_LIMIT.saturating_sub(taken));
     let mut file = fs::OpenOptions::new().append(true).create(true).open(path)?;
     file.write_all(text.as_bytes())
 }

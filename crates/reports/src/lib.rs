@@ -1,10 +1,10 @@
 //! Presents the results of runs to people and programs.
 //!
 //! [`results`] defines `results.json` as typed data. It is built once from a history and the checks' results
-//! ([`build`]), with the verdict computed in a single place ([`verdict`]). All other modules only render it:
-//! [`table`] for the terminal, [`repeat`] for several runs, [`matrix`] for those of a matrix, [`overview`] for
-//! several workloads, [`selftest`] for the bundled bugs. Each shows a violation as a [`finding`].
-//! [`progress`] shows a run while it is in progress.
+//! ([`build`]), with the verdict computed in a single place ([`verdict`]). Reports for people are built from it as a
+//! [`document`], which is rendered for the terminal, as Markdown or as HTML: [`sections`] has the parts of one run, [`repeat`]
+//! several runs, [`matrix`] those of a matrix, [`overview`] several workloads, and [`selftest`] the bundled bugs. Each shows a
+//! violation as a [`finding`]. [`progress`] shows a run while it is in progress.
 
 // `println!` panics if the reader has closed the pipe.
 #![cfg_attr(not(test), deny(clippy::print_stdout))]
@@ -12,7 +12,9 @@
 pub mod assertions;
 pub mod build;
 pub mod ci_log;
+pub mod document;
 pub mod finding;
+pub mod finding_text;
 pub mod github;
 mod isolation;
 pub mod junit;
@@ -24,6 +26,7 @@ pub mod plain;
 pub mod progress;
 pub mod repeat;
 pub mod results;
+pub mod sections;
 pub mod selftest;
 pub mod shorten;
 pub mod shrunk;
@@ -34,9 +37,7 @@ pub mod verdict;
 
 mod evidence;
 mod figures;
-mod finding_text;
 mod in_order;
-mod layout;
 mod load;
 mod machines;
 mod older;
@@ -45,7 +46,6 @@ pub mod problems;
 mod proof;
 mod run_facts;
 mod run_period;
-mod screen;
 mod settled;
 mod violation_row;
 pub mod violations;

@@ -1,11 +1,12 @@
 //! Formats the results of plain checks: the checks, the ladder, and a picture of each violation.
 
 use std::collections::BTreeSet;
-use std::fmt::Write as _;
 
+use super::document::{Doc, code, detail, heading, painted, paragraph, paragraphs, table};
 use super::evidence::describe_check;
 use super::shorten;
 use super::style::{Paint, Style};
+use crate::cells;
 use checks::isolation::{Level, is_cycle};
 use checks::models::Model;
 use checks::operations::{Judged, Levels, picture};
@@ -20,35 +21,24 @@ const NAMED_PER_CHECK: usize = 8;
 /// Indentation of pictures.
 const INDENT: usize = 2;
 
-fn paint(column: usize, text: &str) -> Option<Paint> {
-    Verdict::from_name(text).filter(|_| column > 0).map(Paint::of)
-}
-
 /// A table of the checks, followed by their violations.
 pub fn checks(asked: &[Judged], calls: &Calls, style: &Style) -> String {
-    let rows: Vec<Vec<String>> = asked
-        .iter()
-        .map(|asked| {
-            let model = asked.options.model.map_or("–".into(), |model| model.name().to_owned());
-            let verdict = asked.result.verdict.name().to_owned();
-            vec![asked.check.name.to_owned(), model, verdict, judged(&asked.result)]
-        })
-        .collect();
-    let mut out = style.table(&["check", "model", "verdict", "what it judged"], &rows, paint);
-    out.push('\n');
-    for asked in asked {
-        out.push_str(&violations(asked, calls, style));
-    }
-    out
+    let row = |Judged { check, options, result }: &Judged| {
+        let verdict = painted(Paint::of(result.verdict), result.verdict.name());
+        cells![check.name, options.model.map_or("–", Model::name), verdict, judged(result)]
+    };
+    let found = asked.iter().map(|asked| violations(asked, calls, style.width)).collect();
+    (table(["check", "model", "verdict", "what it judged"], asked.iter().map(row)) + found).terminal(style)
 }
 
 fn judged(result: &CheckResult) -> String {
     shorten::text(&result.reason.clone().unwrap_or_else(|| describe_check(&result.evidence)))
 }
 
-/// Each level of the ladder, with its verdict and the reason.
-pub(crate) fn rungs(ladder: &Levels, model: Option<Model>) -> Vec<Vec<String>> {
-    let mut rows: Vec<Vec<String>> = Vec::new();
+/// A table of each level of the ladder, with its verdict and the reason.
+pub(crate) fn rungs(ladder: &Levels, model: Option<Model>) -> Doc {
+    let promise = |name: &str| checks::find_of_operations(name).map_or("", |check| check.about);
+    let mut rows = Vec::new();
     for rung in &ladder.rungs {
         let why = match (rung.implied_by, &rung.judged) {
             (Some(other), _) if rung.verdict == Verdict::Invalid => {
@@ -64,13 +54,18 @@ pub(crate) fn rungs(ladder: &Levels, model: Option<Model>) -> Vec<Vec<String>> {
             (None, Some(own)) => judged(&own.result),
             (None, None) => String::new(),
         };
-        rows.push(vec![rung.name.to_owned(), rung.verdict.name().to_owned(), why]);
+        rows.push(cells![
+            rung.name,
+            painted(Paint::of(rung.verdict), rung.verdict.name()),
+            why,
+            promise(rung.name)
+        ]);
     }
     for name in &ladder.not_for_model {
         let model = model.map_or("such objects".into(), |model| format!("a {model}"));
-        rows.push(vec![(*name).to_owned(), "–".into(), format!("not judged for {model}")]);
+        rows.push(cells![name, "–", format!("not judged for {model}"), promise(name)]);
     }
-    rows
+    table(cells!["level", "verdict", "why", detail("promised")], rows)
 }
 
 /// Says which levels hold.
@@ -84,40 +79,29 @@ pub(crate) fn strongest(ladder: &Levels) -> String {
 
 /// A table of the ladder, the strongest level that holds, and a picture of the first failure.
 pub fn ladder(ladder: &Levels, calls: &Calls, model: Option<Model>, style: &Style) -> String {
-    let (rows, mut out) = (rungs(ladder, model), String::new());
-    if !rows.is_empty() {
-        out.push_str(&style.table(&["level", "verdict", "why"], &rows, paint));
-        out.push('\n');
-    }
-    let _ = writeln!(out, "{}", style.wrap(&strongest(ladder), 2));
-    if let Some(failure) = &ladder.failure {
-        out.push_str(&violations(failure, calls, style));
-    }
-    out
+    let found = ladder.failure.iter().map(|failure| violations(failure, calls, style.width)).collect();
+    (rungs(ladder, model) + paragraph(strongest(ladder)) + found).terminal(style)
 }
 
 /// Draws the violations found by one check.
-fn violations(judged: &Judged, calls: &Calls, style: &Style) -> String {
+fn violations(judged: &Judged, calls: &Calls, width: usize) -> Doc {
     let Judged { check, options, result } = judged;
     if result.violations.is_empty() {
-        return String::new();
+        return Doc::default();
     }
     let total = result.violations_total.max(result.violations.len() as u64);
-    let mut out = String::new();
-    let heading = format!("{}: {}", check.name, checks::counted(total, "violation"));
-    let _ = writeln!(out, "\n{}", style.paint(Paint::Strong, &heading));
-    let _ = writeln!(out, "{}", style.wrap(&format!("promised: {}", check.about), 2));
+    let mut out = heading(format!("{}: {}", check.name, checks::counted(total, "violation")))
+        + paragraph(format!("promised: {}", check.about));
     // One per kind: others of the same kind usually tell the same about another key.
     let mut kinds = BTreeSet::new();
     let shown: Vec<&Violation> =
         result.violations.iter().filter(|proof| kinds.insert(proof.kind)).take(SHOWN_PER_CHECK).collect();
     for (at, proof) in shown.iter().enumerate() {
-        let title = format!("#{} {}", at + 1, title(proof));
-        let _ = writeln!(out, "\n{}", style.paint(Paint::of(Verdict::Invalid), &style.wrap(&title, 2)));
-        let _ = writeln!(out, "{}", style.wrap(&format!("{}.", judged.headline(proof.kind, calls)), 0));
-        let _ = writeln!(out, "{}", style.wrap(&sentence(&shorten::text(&proof.story)), 0));
-        out.push_str(&drawn(calls, options, proof, style));
-        let _ = writeln!(out, "{}", style.wrap(&size(proof), 2));
+        out += heading(painted(Paint::Bad, format!("#{} {}", at + 1, title(proof))))
+            + paragraph(format!("{}.", judged.headline(proof.kind, calls)))
+            + paragraph(sentence(&shorten::text(&proof.story)))
+            + drawn(calls, options, proof, width)
+            + paragraph(size(proof));
     }
     let hidden = total.saturating_sub(shown.len() as u64);
     if hidden > 0 {
@@ -127,7 +111,7 @@ fn violations(judged: &Judged, calls: &Calls, style: &Style) -> String {
         named.truncate(NAMED_PER_CHECK);
         let more = if (named.len() as u64) < hidden && !named.is_empty() { " …" } else { "" };
         let named = if named.is_empty() { String::new() } else { format!(": {}", named.join(", ")) };
-        let _ = writeln!(out, "{}", style.wrap(&format!("and {hidden} more{named}{more}"), 2));
+        out += paragraph(format!("and {hidden} more{named}{more}"));
     }
     out
 }
@@ -167,33 +151,18 @@ pub(crate) fn size(proof: &Violation) -> String {
     }
 }
 
-/// Draws a proof, with a legend; empty if there is nothing to draw.
-pub fn drawn(calls: &Calls, options: &CheckOptions, proof: &Violation, style: &Style) -> String {
-    let Some(picture) = picture(calls, options, proof, style.width - INDENT) else { return String::new() };
-    let mut out = String::from("\n");
-    let line = |letter: char| match letter {
-        '├' | '┤' => '|',
-        '─' => '-',
-        '┄' => '.',
-        '✗' => 'x',
-        other => other,
-    };
-    for row in shorten::text(&picture).lines() {
-        let row: String = if style.ascii { row.chars().map(line).collect() } else { row.to_owned() };
-        let _ = writeln!(out, "{:INDENT$}{}", "", style.text(&row));
-    }
-    let mut legend = Vec::new();
-    if picture.contains('✗') {
-        legend.push(format!(
-            "= is what the value could be at that moment, whatever the order of the other operations; {} fits no order",
-            if style.ascii { "x" } else { "✗" }
-        ));
-    }
-    if picture.contains('┄') {
-        legend.push(format!("{} only helps to understand", if style.ascii { ".." } else { "┄┄" }));
-    }
-    if !legend.is_empty() {
-        let _ = writeln!(out, "\n{}", style.wrap(&format!("({})", legend.join("; ")), 1));
-    }
-    out
+/// Draws a proof for a terminal of `width`, with a legend; empty if there is nothing to draw.
+pub fn drawn(calls: &Calls, options: &CheckOptions, proof: &Violation, width: usize) -> Doc {
+    let Some(picture) = picture(calls, options, proof, width - INDENT) else { return Doc::default() };
+    let signs = [
+        (
+            '✗',
+            "= is what the value could be at that moment, whatever the order of the other operations; ✗ fits no order",
+        ),
+        ('┄', "┄┄ only helps to understand"),
+    ];
+    let legend: Vec<&str> =
+        signs.iter().filter(|(sign, _)| picture.contains(*sign)).map(|(_, words)| *words).collect();
+    let legend = (!legend.is_empty()).then(|| format!("({})", legend.join("; ")));
+    code(&shorten::text(&picture)).apart() + paragraphs(legend).apart()
 }

@@ -152,12 +152,6 @@ impl<'r> Problem<'r> {
         checks
     }
 
-    /// Names of these checks: `convergence, lww and read-your-writes`.
-    pub fn seen_by(&self) -> String {
-        let names: Vec<&str> = self.checks().iter().map(|check| &*check.name).collect();
-        checks::list(&names)
-    }
-
     /// What went wrong: `The replicas disagree on 28 keys [diverged]`.
     pub fn title(&self) -> String {
         violations::headline(self.first()).unwrap_or_else(|| self.title_of_older())
@@ -262,10 +256,14 @@ mod tests {
         }
     }
 
+    fn seen_by(problem: &Problem) -> String {
+        checks::list(&crate::finding::Finding::of(problem).checks)
+    }
+
     /// The problems found for two violations of two checks, as `title; seen by …`.
     fn problems_found(one: ViolationRow, other: ViolationRow) -> Vec<String> {
         let checks = [check("convergence", vec![one]), check("lww", vec![other])];
-        group(&checks).iter().map(|problem| format!("{}; {}", problem.title(), problem.seen_by())).collect()
+        group(&checks).iter().map(|problem| format!("{}; {}", problem.title(), seen_by(problem))).collect()
     }
 
     #[test]
@@ -450,10 +448,10 @@ mod tests {
         let problems = group(&checks);
         let [required, reported] = &problems[..] else { panic!("{}", problems.len()) };
         assert_eq!(
-            (required.title(), required.seen_by()),
+            (required.title(), seen_by(required)),
             ("lamport: k".into(), "lww and convergence".into())
         );
-        assert_eq!((reported.mode, reported.seen_by()), (CheckMode::Reported, "staleness".into()));
+        assert_eq!((reported.mode, seen_by(reported)), (CheckMode::Reported, "staleness".into()));
         // Each problem is described under one check, and the others refer to it.
         assert_eq!(described_by(&problems, &checks[1], &checks[1].violations[0]), Some("lww"));
         assert_eq!(described_by(&problems, &checks[2], &checks[2].violations[0]), None);

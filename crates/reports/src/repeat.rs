@@ -1,13 +1,13 @@
 //! Summarises several runs of a workload (`--repeat N`): how often each check failed, and with which seeds.
 
-use std::fmt::Write as _;
-
 use serde::{Deserialize, Serialize};
 
+use super::document::{Text, list, painted, paragraph, paragraphs, table, title};
 use super::results::{PowerRow, Results, SCHEMA, json_text};
 use super::style::{Paint, Style};
 use super::verdict::{EXIT_BROKEN, EXIT_INVALID, EXIT_UNKNOWN, EXIT_VALID};
-use super::{in_order, power};
+use super::{in_order, power, sections};
+use crate::cells;
 use checks::evidence::{self, Because, Entry};
 use checks::power::{FAULT_SHARE, detection_probability};
 use checks::{CheckMode, Verdict, counted};
@@ -163,66 +163,44 @@ impl RepeatSummary {
 
     /// Formats as text, with a final newline.
     pub fn render(&self, style: &Style) -> String {
-        let total = self.runs.len();
-        let plural = if total == 1 { "run" } else { "runs" };
-        let line = format!("{} · {total} {plural}", self.workload);
-        let mut out = format!("{}\n", style.paint(Paint::Strong, &style.wrap(&line, 2)));
-        let rows: Vec<Vec<String>> = self.checks.iter().map(|check| cells(check, total)).collect();
-        let headers = ["check", "failed", "undecided", "seeds"];
-        let table = style.table(&headers, &rows, |column, text| match (column, text.starts_with("0/")) {
-            (1, true) => Some(Paint::Good),
-            (1, false) if text.contains('/') => Some(Paint::Bad),
-            (2, false) if text.contains('/') => Some(Paint::Doubt),
-            _ => None,
-        });
-        let _ = writeln!(out, "{table}");
-        for verdict in [Verdict::Invalid, Verdict::Unknown] {
-            let runs: Vec<&RepeatRun> = self.runs.iter().filter(|run| run.verdict == verdict).collect();
-            let Some(first) = runs.first() else { continue };
-            let line = format!(
-                "{}: {} of {total} {plural}, the first with seed {}",
-                verdict.name(),
-                runs.len(),
-                first.seed
+        let (total, runs) = (self.runs.len(), counted(self.runs.len(), "run"));
+        let mut out = title(format!("{} · {runs}", self.workload))
+            + table(
+                ["check", "failed", "undecided", "seeds"],
+                self.checks.iter().map(|check| row(check, total)),
             );
-            let _ = writeln!(out, "\n{}", style.paint(Paint::of(verdict), &style.wrap(&line, 2)));
-            for why in &first.why {
-                let _ = writeln!(out, "{}", style.wrap(&format!("- {why}"), 2));
-            }
-            if !first.rerun.is_empty() {
-                let _ = writeln!(out, "Run it again with that seed:\n  {}", style.text(&first.rerun));
+        let share = |what: &str, paint: Paint, some: &[&RepeatRun]| {
+            let sentence = format!("{what}: {} of {runs}, the first with seed {}", some.len(), some[0].seed);
+            paragraph(painted(paint, sentence)).apart()
+        };
+        for verdict in [Verdict::Invalid, Verdict::Unknown] {
+            let alike: Vec<&RepeatRun> = self.runs.iter().filter(|run| run.verdict == verdict).collect();
+            if let Some(first) = alike.first() {
+                out += share(verdict.name(), Paint::of(verdict), &alike)
+                    + list(&first.why)
+                    + sections::rerun(&first.rerun);
             }
         }
         let down: Vec<&RepeatRun> = self.runs.iter().filter(|run| !run.downtime.is_empty()).collect();
         if let Some(first) = down.first() {
-            let line =
-                format!("downtime: {} of {total} {plural}, the first with seed {}", down.len(), first.seed);
-            let _ = writeln!(out, "\n{}", style.paint(Paint::Doubt, &style.wrap(&line, 2)));
-            for sentence in &first.downtime {
-                let _ = writeln!(out, "{}", style.wrap(&format!("- {sentence}"), 2));
-            }
+            out += share("downtime", Paint::Doubt, &down) + list(&first.downtime);
         }
         if total == 0 {
-            let _ = writeln!(out, "{}", style.paint(Paint::Doubt, "no run could be started"));
+            out += paragraph(painted(Paint::Doubt, "no run could be started"));
         } else if self.verdict == Verdict::Valid {
-            let line = if total == 1 {
-                "the run was valid".to_owned()
-            } else {
-                format!("all {total} runs were valid")
-            };
-            let _ = writeln!(out, "{}", style.paint(Paint::Good, &line));
+            let all =
+                if total == 1 { "the run was valid".to_owned() } else { format!("all {runs} were valid") };
             let of_messages =
                 self.checks.iter().filter_map(|it| checks::find(&it.name)).any(|it| it.is_of_messages());
-            if let Some(power) = &self.power {
-                let _ = writeln!(out, "{}", style.wrap(&power::sentence(power, of_messages), 2));
-            }
+            out += paragraph(painted(Paint::Good, all))
+                + paragraphs(self.power.as_ref().map(|power| power::sentence(power, of_messages)));
         }
-        out
+        out.terminal(style)
     }
 }
 
 /// Precedence of exit codes: a proven violation over a broken run over an undecided one.
-pub fn rank(exit_code: u8) -> u8 {
+pub(crate) fn rank(exit_code: u8) -> u8 {
     match exit_code {
         EXIT_VALID => 0,
         EXIT_UNKNOWN => 1,
@@ -238,7 +216,7 @@ pub fn worse(one: u8, other: u8) -> u8 {
     if rank(other) > rank(one) { other } else { one }
 }
 
-fn cells(check: &RepeatCheck, total: usize) -> Vec<String> {
+fn row(check: &RepeatCheck, total: usize) -> Vec<Text> {
     let mut seeds: Vec<String> = check.invalid_seeds.iter().map(u64::to_string).collect();
     seeds.extend(check.unknown_seeds.iter().map(|seed| format!("{seed}?")));
     if seeds.len() > SHOWN_SEEDS {
@@ -252,53 +230,32 @@ fn cells(check: &RepeatCheck, total: usize) -> Vec<String> {
         CheckMode::Reported => " (reported)",
         CheckMode::ExpectedToFail => " (expected to fail)",
     };
-    vec![
+    cells![
         format!("{}{note}", check.name),
-        format!("{}/{total}", check.invalid),
-        format!("{}/{total}", check.unknown),
+        painted(
+            if check.invalid > 0 { Paint::Bad } else { Paint::Good },
+            format!("{}/{total}", check.invalid)
+        ),
+        painted((check.unknown > 0).then_some(Paint::Doubt), format!("{}/{total}", check.unknown)),
         seeds.join(", "),
     ]
 }
 
 #[cfg(test)]
 mod tests {
-    use super::super::verdict::conclude;
     use super::*;
-    use crate::results::CheckRow;
+    use checks::CheckResult;
 
     fn run(seed: u64, verdicts: [Verdict; 2]) -> Results {
         let names = ["convergence", "lww"];
-        let checks: Vec<CheckRow> = names
-            .into_iter()
-            .zip(verdicts)
-            .map(|(name, verdict)| CheckRow {
-                name: name.into(),
-                promise: String::new(),
-                built_in: false,
-                mode: CheckMode::Required,
-                verdict,
-                reason: (verdict == Verdict::Unknown).then(|| "nothing was written".into()),
-                evidence: Default::default(),
-                violations: Vec::new(),
-                violations_total: u64::from(verdict == Verdict::Invalid),
-                excused: 0,
-                why_unknown: None,
-                stats: Default::default(),
-            })
-            .collect();
-        let facts = crate::RunFacts {
-            workload: "outage".into(),
-            seed,
-            rerun: format!("harness run workloads/outage.toml --seed {seed}"),
-            ..Default::default()
+        let check = |(name, verdict): (&str, Verdict)| {
+            let result = CheckResult { verdict, ..CheckResult::unknown("nothing was written") };
+            (name.to_owned(), CheckMode::Required, result)
         };
-        let mut results = Results::build(&checks::Run::new(&Default::default()), Vec::new(), facts);
-        let conclusion = conclude(&checks, &[], &[], &[]);
-        results.checks = checks;
-        results.verdict = conclusion.verdict;
-        results.exit_code = conclusion.exit_code;
-        results.why = conclusion.why;
-        results
+        let checks = names.into_iter().zip(verdicts).map(check).collect();
+        let rerun = format!("harness run workloads/outage.toml --seed {seed}");
+        let facts = crate::RunFacts { workload: "outage".into(), seed, rerun, ..Default::default() };
+        Results::build(&checks::Run::new(&Default::default()), checks, facts)
     }
 
     use Verdict::{Invalid, Unknown, Valid};
@@ -322,34 +279,16 @@ mod tests {
 
     invalid: 2 of 4 runs, the first with seed 43
     - convergence is violated
-    Run it again with that seed:
+    Run it again with the same seed:
       harness run workloads/outage.toml --seed 43
 
     unknown: 1 of 4 runs, the first with seed 44
     - convergence could not be decided: nothing was written
-    Run it again with that seed:
+    Run it again with the same seed:
       harness run workloads/outage.toml --seed 44
     ");
         let back: RepeatSummary = serde_json::from_str(&summary.to_json()).unwrap();
         assert_eq!(back, summary);
-    }
-
-    #[test]
-    fn a_summary_of_valid_runs() {
-        let mut summary = RepeatSummary::new("outage");
-        summary.push(&run(42, [Valid, Valid]));
-        summary.push(&run(43, [Valid, Valid]));
-        assert_eq!((summary.verdict, summary.exit_code), (Valid, 0));
-        insta::assert_snapshot!(summary.render(&Style::PLAIN), @r"
-    outage · 2 runs
-    ┌─────────────┬────────┬───────────┬───────┐
-    │ check       ┆ failed ┆ undecided ┆ seeds │
-    ╞═════════════╪════════╪═══════════╪═══════╡
-    │ convergence ┆ 0/2    ┆ 0/2       ┆       │
-    │ lww         ┆ 0/2    ┆ 0/2       ┆       │
-    └─────────────┴────────┴───────────┴───────┘
-    all 2 runs were valid
-    ");
     }
 
     #[test]

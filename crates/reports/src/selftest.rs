@@ -1,13 +1,12 @@
 //! The table of `harness selftest`: which shipped workload finds which bundled bug with which check.
-//!
-//! The rows are available as a table for the terminal, as JSON, and as Markdown.
 
 use std::collections::BTreeMap;
-use std::fmt::Write as _;
 
 use serde::{Deserialize, Serialize};
 
-use super::style::{Paint, Style};
+use super::document::{Doc, Text, painted, paragraph, table};
+use super::style::Paint;
+use crate::cells;
 
 /// The runs of one bug, or of the correct node, with one workload.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -40,14 +39,25 @@ impl SelftestRow {
         self.runs > 0 && self.missed.is_empty() && self.found == expected && is_explained
     }
 
-    fn explained(&self) -> String {
-        self.explained.map_or_else(|| "–".to_owned(), |explained| format!("{explained}/{}", self.runs))
-    }
-
-    fn checks(&self) -> String {
+    fn cells(&self) -> Vec<Text> {
+        let bug = self.bug.as_ref().map_or_else(|| ", correct,".to_owned(), |bug| format!(": {bug}"));
+        let found = match self.passed() {
+            true => painted(Paint::Good, format!("{}/{}", self.found, self.runs)),
+            false => painted(Paint::Bad, format!("{}/{} MISSED", self.found, self.runs)),
+        };
+        let explained =
+            self.explained.map_or_else(|| "–".to_owned(), |explained| format!("{explained}/{}", self.runs));
         let mut checks: Vec<(&String, &u64)> = self.checks.iter().collect();
         checks.sort_by_key(|(name, count)| (std::cmp::Reverse(**count), *name));
-        checks.iter().map(|(name, count)| format!("{name} {count}")).collect::<Vec<_>>().join(", ")
+        let checks = checks.iter().map(|(name, count)| format!("{name} {count}"));
+        let seeds = self.missed.iter().map(|seed| format!("wrong with seed {seed}"));
+        // One column for bug and workload lets the longest names fit into one table of 80 columns.
+        cells![
+            format!("{}{bug} in {}", self.system, self.workload),
+            found,
+            explained,
+            Vec::from_iter(checks.chain(seeds)).join(", ")
+        ]
     }
 }
 
@@ -61,88 +71,18 @@ pub fn to_json(rows: &[SelftestRow]) -> String {
     crate::results::json_text(&json)
 }
 
-/// Formats as text, with a final newline.
-pub fn render(rows: &[SelftestRow], style: &Style) -> String {
-    let mut cells: Vec<Vec<String>> = rows
-        .iter()
-        .map(|row| {
-            let verdict = if row.passed() { "ok" } else { "MISSED" };
-            let bug = match &row.bug {
-                Some(bug) => format!("{}: {bug}", row.system),
-                None => format!("{}, correct", row.system),
-            };
-            let mut checks = row.checks();
-            if !row.missed.is_empty() {
-                let seeds: Vec<String> = row.missed.iter().map(u64::to_string).collect();
-                let _ = write!(
-                    checks,
-                    "{}wrong with seed {}",
-                    if checks.is_empty() { "" } else { "; " },
-                    seeds.join(", ")
-                );
-            }
-            vec![
-                verdict.into(),
-                bug,
-                row.workload.clone(),
-                format!("{}/{}", row.found, row.runs),
-                row.explained(),
-                checks,
-            ]
-        })
-        .collect();
-    let mut headers = vec!["", "bug", "workload", "found", "cause", "checks"];
-    // A second table could not be read by the first column, which only has the outcome. So cells move below the bug's name.
-    for (column, header) in [(2, "bug, and workload"), (4, "bug, workload and checks")] {
-        if style.fits(&headers, &cells) {
-            break;
-        }
-        headers.remove(column);
-        headers[1] = header;
-        for row in &mut cells {
-            let moved = row.remove(column);
-            if !moved.is_empty() {
-                let _ = write!(row[1], "\n{moved}");
-            }
-        }
-    }
-    let table = style.table(&headers, &cells, |column, text| match (column, text) {
-        (0, "ok") => Some(Paint::Good),
-        (0, "MISSED") => Some(Paint::Bad),
-        _ => None,
-    });
-    let wrong = rows.iter().filter(|row| !row.passed()).count();
-    let sentence = match (rows.len(), wrong) {
-        (0, _) => "nothing was run".to_owned(),
-        (_, 0) => "every bug was found and explained in every run, and no correct node was blamed".to_owned(),
-        (all, wrong) => format!("{wrong} of {all} rows are not as they should be"),
+/// The table, and one sentence about all its rows.
+pub fn document(rows: &[SelftestRow]) -> Doc {
+    let sentence = match (rows.len(), rows.iter().filter(|row| !row.passed()).count()) {
+        (0, _) => painted(Paint::Bad, "nothing was run"),
+        (_, 0) => painted(
+            Paint::Good,
+            "every bug was found and explained in every run, and no correct node was blamed",
+        ),
+        (all, wrong) => painted(Paint::Bad, format!("{wrong} of {all} rows are not as they should be")),
     };
-    let paint = if wrong == 0 && !rows.is_empty() { Paint::Good } else { Paint::Bad };
-    format!("{table}\n{}\n", style.paint(paint, &sentence))
-}
-
-/// Formats as a Markdown table, with a final newline.
-pub fn markdown(rows: &[SelftestRow]) -> String {
-    let mut out = String::from(
-        "| system | bug | workload | found | cause | by check (runs) |\n|---|---|---|---|---|---|\n",
-    );
-    for row in rows {
-        let bug = match &row.bug {
-            Some(bug) => format!("`{bug}`"),
-            None => "none (the correct node)".to_owned(),
-        };
-        let checks = if row.checks.is_empty() { "–".to_owned() } else { row.checks() };
-        let _ = writeln!(
-            out,
-            "| {} | {bug} | {} | {}/{} | {} | {checks} |",
-            row.system,
-            row.workload,
-            row.found,
-            row.runs,
-            row.explained()
-        );
-    }
-    out
+    table(["bug and workload", "found", "cause", "by check (runs)"], rows.iter().map(SelftestRow::cells))
+        + paragraph(sentence)
 }
 
 #[cfg(test)]
@@ -169,26 +109,7 @@ mod tests {
     }
 
     #[test]
-    fn the_table_is_formatted_as_text_markdown_and_json() {
-        insta::assert_snapshot!(render(&rows(), &Style::PLAIN), @r"
-    ┌────────┬──────────────────┬────────────┬───────┬───────┬─────────────────────┐
-    │        ┆ bug              ┆ workload   ┆ found ┆ cause ┆ checks              │
-    ╞════════╪══════════════════╪════════════╪═══════╪═══════╪═════════════════════╡
-    │ ok     ┆ lww, correct     ┆ outage     ┆ 0/3   ┆ –     ┆                     │
-    │ ok     ┆ lww: no-catch-up ┆ outage     ┆ 3/3   ┆ 3/3   ┆ convergence 3,      │
-    │        ┆                  ┆            ┆       ┆       ┆ durability 1        │
-    │ MISSED ┆ lww: racy-tick   ┆ concurrent ┆ 2/3   ┆ 2/3   ┆ lww 2; wrong with   │
-    │        ┆                  ┆            ┆       ┆       ┆ seed 44             │
-    └────────┴──────────────────┴────────────┴───────┴───────┴─────────────────────┘
-    1 of 3 rows are not as they should be
-    ");
-        insta::assert_snapshot!(markdown(&rows()), @r"
-    | system | bug | workload | found | cause | by check (runs) |
-    |---|---|---|---|---|---|
-    | lww | none (the correct node) | outage | 0/3 | – | – |
-    | lww | `no-catch-up` | outage | 3/3 | 3/3 | convergence 3, durability 1 |
-    | lww | `racy-tick` | concurrent | 2/3 | 2/3 | lww 2 |
-    ");
+    fn json_has_the_rows_and_whether_all_passed() {
         let json: serde_json::Value = serde_json::from_str(&to_json(&rows())).unwrap();
         assert_eq!(json["passed"], false);
         assert_eq!(json["rows"][2]["missed"], serde_json::json!([44]));
@@ -201,9 +122,9 @@ mod tests {
         let mut rows = rows();
         rows[2].workload = "pubsub/rare/after-acknowledgement".into();
         rows[2].checks.insert("strict-serializable".into(), 2);
-        let text = render(&rows, &Style::PLAIN);
+        let text = document(&rows).terminal(&crate::Style::PLAIN);
         assert_eq!(text.matches('┌').count(), 1, "{text}");
-        assert!(text.contains("strict-serializable 2"), "{text}");
+        assert!(["strict-serializable", "MISSED", "44"].iter().all(|part| text.contains(part)), "{text}");
     }
 
     #[test]

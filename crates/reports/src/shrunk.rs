@@ -4,6 +4,7 @@ use std::fmt;
 
 use serde::{Deserialize, Serialize};
 
+use super::document::{Doc, more, table};
 use super::results::Results;
 use checks::Verdict;
 use checks::counted;
@@ -138,7 +139,7 @@ impl fmt::Display for Runs {
 
 impl KeptFault {
     /// `kill B for 2 s`
-    pub fn what(&self) -> String {
+    fn what(&self) -> String {
         match self.for_ms {
             None => format!("{} until the heal", self.label),
             // As a restart.
@@ -147,12 +148,8 @@ impl KeptFault {
         }
     }
 
-    pub fn at(&self) -> String {
-        seconds(self.at_ms)
-    }
-
     /// Whether it is needed, and which runs show that.
-    pub fn finding(&self) -> String {
+    fn finding(&self) -> String {
         let without = self.without;
         match self.need {
             Need::Needed => format!("needed: without it, {without} failed"),
@@ -172,11 +169,6 @@ impl Shrinking {
     /// `needs: kill B for 2 s; 22 other faults are not needed; fails in 9 of 10 runs`
     pub fn sentence(&self) -> String {
         self.parts().join("; ")
-    }
-
-    /// Says so if the faults are repeated.
-    pub fn repetition(&self) -> Option<String> {
-        (self.rounds > 1).then(|| format!("repeated in {} rounds, to fail more often", self.rounds))
     }
 
     /// The parts of the [sentence](Self::sentence).
@@ -208,7 +200,9 @@ impl Shrinking {
                 count => parts.push(format!("{title}: each of {count} faults")),
             }
         }
-        parts.extend(self.repetition());
+        parts.extend(
+            (self.rounds > 1).then(|| format!("repeated in {} rounds, to fail more often", self.rounds)),
+        );
         let other = if self.kept.is_empty() { "fault" } else { "other fault" };
         match self.removed.len() {
             0 => {}
@@ -227,6 +221,14 @@ impl Shrinking {
             });
         }
         parts
+    }
+
+    /// The first `most` faults that are kept, each with the runs that show whether it is needed.
+    pub fn faults(&self, most: usize) -> Doc {
+        let rows =
+            self.kept.iter().take(most).map(|fault| [fault.what(), seconds(fault.at_ms), fault.finding()]);
+        table(["fault", "at", "what further runs showed"], rows)
+            + more(self.kept.len().saturating_sub(most), "faults")
     }
 
     /// Sentences about the search itself.

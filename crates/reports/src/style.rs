@@ -1,4 +1,4 @@
-//! Formats text for a terminal or a log: width, colours, characters, tables.
+//! What a terminal or a log can show: its width, colours and characters.
 //!
 //! All text from nodes passes through [`clean`] before it is shown, so that it cannot send control codes to
 //! the terminal.
@@ -7,14 +7,11 @@ use std::env;
 use std::io::IsTerminal;
 use std::sync::OnceLock;
 
-use comfy_table::{Cell, CellAlignment, ColumnConstraint, Table, Width, presets};
-
 use super::ci_log::{Escape, defuse};
-use super::{layout, shorten};
 use checks::Verdict;
 
 /// Width without a terminal, suitable for all log viewers.
-pub const LOG_WIDTH: usize = 80;
+const LOG_WIDTH: usize = 80;
 /// Narrower terminals wrap the lines themselves.
 const MIN_WIDTH: usize = 40;
 /// Longer lines are hard to read.
@@ -120,10 +117,12 @@ impl Style {
             match letter {
                 '–' | '—' | '─' => out.push('-'),
                 '├' | '┤' => out.push('|'),
+                '┄' => out.push('.'),
+                '✓' => out.push_str("ok"),
                 '→' => out.push_str("->"),
                 '·' => out.push_str("--"),
                 '…' => out.push_str("..."),
-                '×' => out.push('x'),
+                '×' | '✗' => out.push('x'),
                 '≤' => out.push_str("<="),
                 '≥' => out.push_str(">="),
                 '‘' | '’' => out.push('\''),
@@ -134,137 +133,6 @@ impl Style {
         }
         out
     }
-
-    /// `text` and then `end` on one line, with a final newline. `text` loses its last words if they do not fit.
-    pub fn line(&self, text: &str, end: &str) -> String {
-        let (text, end) = (one_line(&self.text(text), usize::MAX), self.text(end));
-        let room = self.width.saturating_sub(end.chars().count());
-        // In ASCII the ellipsis takes three columns.
-        let kept = if text.chars().count() <= room { text } else { shortened(&text, room.saturating_sub(3)) };
-        format!("{}{end}\n", self.text(&kept))
-    }
-
-    /// Wraps a sentence to the width, indenting all lines but the first by `hang` columns.
-    pub fn wrap(&self, text: &str, hang: usize) -> String {
-        let mut lines: Vec<String> = Vec::new();
-        let mut line = String::new();
-        let mut used = 0;
-        for word in self.text(text).split_whitespace() {
-            let length = word.chars().count();
-            if used > 0 && used + 1 + length > self.width {
-                lines.push(std::mem::take(&mut line));
-                line = " ".repeat(hang);
-                used = hang;
-            } else if used > 0 {
-                line.push(' ');
-                used += 1;
-            }
-            line.push_str(word);
-            used += length;
-        }
-        lines.push(line);
-        lines.join("\n")
-    }
-
-    /// `To do this: COMMAND`, with a final newline. The command is never wrapped, so that it can be copied; if it does not
-    /// fit beside its purpose, it gets a line of its own.
-    pub fn advice(&self, purpose: &str, command: &str) -> String {
-        let (purpose, command) = (self.text(purpose), self.text(command));
-        let fits = purpose.chars().count() + 2 + command.chars().count() <= self.width;
-        format!("{purpose}:{}{command}\n", if fits { " " } else { "\n  " })
-    }
-
-    /// Formats a table that fits the width without breaking words, with numeric columns right-aligned. If its columns
-    /// are too many for that, it continues in further tables. `paint` selects a colour by column and text of a cell;
-    /// cells that are wrapped remain uncoloured. `headers` may be empty.
-    pub fn table(
-        &self,
-        headers: &[&str],
-        rows: &[Vec<String>],
-        paint: impl Fn(usize, &str) -> Option<Paint>,
-    ) -> String {
-        let cells = self.cells(headers, rows);
-        let draw = |columns: layout::Columns| {
-            let mut table = Table::new();
-            table.load_style(if self.ascii {
-                presets::ASCII_FULL_CONDENSED
-            } else {
-                presets::UTF8_FULL_CONDENSED
-            });
-            let numeric: Vec<bool> = columns.iter().map(|(column, _)| numbers(rows, *column)).collect();
-            for (at, row) in cells.iter().enumerate() {
-                let line = columns.iter().zip(&numeric).map(|((column, _), numeric)| {
-                    let cell = Cell::new(row.get(*column).map_or("", String::as_str));
-                    if *numeric { cell.set_alignment(CellAlignment::Right) } else { cell }
-                });
-                if at == 0 && !headers.is_empty() {
-                    table.set_header(line);
-                } else {
-                    table.add_row(line);
-                }
-            }
-            for (column, (_, width)) in table.column_iter_mut().zip(&columns) {
-                let width = u16::try_from(width + PADDING).unwrap_or(u16::MAX);
-                column.set_constraint(ColumnConstraint::Absolute(Width::Fixed(width)));
-            }
-            let text = table.trim_fmt();
-            let paint = |shown: usize, text: &str| paint(columns.get(shown)?.0, text);
-            if self.colour { painted(self, &text, paint) } else { text }
-        };
-        layout::tables(&cells, self.width).into_iter().map(draw).collect::<Vec<_>>().join("\n")
-    }
-
-    /// Whether these cells fit the width in a single table, without breaking words.
-    pub fn fits(&self, headers: &[&str], rows: &[Vec<String>]) -> bool {
-        layout::fits(&self.cells(headers, rows), self.width)
-    }
-
-    /// The header, if there is one, and the rows, as they are shown. Not all tables are made of results, whose values are short.
-    fn cells(&self, headers: &[&str], rows: &[Vec<String>]) -> Vec<Vec<String>> {
-        let header = (!headers.is_empty()).then(|| headers.iter().map(|text| self.text(text)).collect());
-        let rows = rows.iter().map(|row| row.iter().map(|text| self.text(&shorten::text(text))).collect());
-        header.into_iter().chain(rows).collect()
-    }
-}
-
-/// Total padding of a cell, in columns.
-const PADDING: usize = 2;
-
-/// Whether a column contains only numbers, dashes and empty cells.
-fn numbers(rows: &[Vec<String>], column: usize) -> bool {
-    let mut cells = rows.iter().filter_map(|row| row.get(column)).map(String::as_str);
-    let number = |text: &str| text.trim_end_matches('%').parse::<f64>().is_ok();
-    let absent = |text: &str| text.is_empty() || text == "–";
-    cells.clone().any(number) && cells.all(|text| number(text) || absent(text))
-}
-
-/// Colours cells of a formatted table. Finds the columns by the top border, independently of the cells' content.
-fn painted(style: &Style, text: &str, paint: impl Fn(usize, &str) -> Option<Paint>) -> String {
-    let Some(border) = text.lines().next() else { return String::new() };
-    let corner = |letter: char| matches!(letter, '┌' | '┬' | '┐' | '+');
-    let edges: Vec<usize> =
-        border.chars().enumerate().filter(|(_, letter)| corner(*letter)).map(|(at, _)| at).collect();
-    let line = |line: &str| {
-        let letters: Vec<char> = line.chars().collect();
-        let mut out = String::new();
-        let mut done = 0;
-        for (column, edge) in edges.windows(2).enumerate() {
-            let (from, to) = (edge[0] + 1, edge[1].min(letters.len()));
-            if from >= to {
-                break;
-            }
-            let cell: String = letters[from..to].iter().collect();
-            let word = cell.trim();
-            let Some(colour) = paint(column, word) else { continue };
-            let lead = from + cell.chars().take_while(|letter| *letter == ' ').count();
-            out.extend(&letters[done..lead]);
-            out.push_str(&style.paint(colour, word));
-            done = lead + word.chars().count();
-        }
-        out.extend(&letters[done..]);
-        out
-    };
-    text.lines().map(line).collect::<Vec<_>>().join("\n")
 }
 
 /// Makes control characters visible (`\x1b` for an escape), except line feeds, so that a node's output cannot control
@@ -381,24 +249,6 @@ mod tests {
         );
         let ascii = Style { ascii: true, ..Style::PLAIN };
         assert_eq!(ascii.text("3.0–7.0 s · A→B …é"), "3.0-7.0 s -- A->B ...\\u{e9}");
-    }
-
-    #[test]
-    fn text_is_wrapped_to_the_width_with_a_hanging_indent() {
-        let style = Style { width: 20, ..Style::PLAIN };
-        assert_eq!(style.wrap("one two three four five six", 2), "one two three four\n  five six");
-        assert_eq!(style.wrap("", 2), "");
-    }
-
-    #[test]
-    fn a_cell_is_coloured_regardless_of_border_characters_in_its_neighbours() {
-        let style = Style { colour: true, ..Style::PLAIN };
-        let rows = [vec!["partition A | B │ C".to_owned(), "invalid".to_owned()]];
-        let table = style.table(&["fault", "verdict"], &rows, |column, text| {
-            (column == 1 && text == "invalid").then_some(Paint::Bad)
-        });
-        assert!(table.contains("│ partition A | B │ C ┆ \x1b[31;1minvalid\x1b[0m │"), "{table}");
-        assert_eq!(table.matches('\x1b').count(), 2, "{table}");
     }
 
     #[test]

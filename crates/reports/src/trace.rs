@@ -3,6 +3,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use super::document::table;
 use super::style::{Paint, Style, one_line};
 use checks::at;
 use checks::client;
@@ -114,8 +115,7 @@ fn of_transactions(
     if rows.is_empty() {
         return Err(format!("no transaction has {wanted}; expected a key or a written value"));
     }
-    let table = style.table(&["time", "client", "node", "outcome", "steps"], &rows, |_, _| None);
-    Ok(format!("{table}\n"))
+    Ok(table(["time", "client", "node", "outcome", "steps"], rows).terminal(style))
 }
 
 fn of_key(history: &History, load: &Load, key: &str, writes: &[&Op], style: &Style) -> String {
@@ -138,8 +138,8 @@ fn of_key(history: &History, load: &Load, key: &str, writes: &[&Op], style: &Sty
     };
     let rows: Vec<_> = writes.iter().map(row).collect();
     let headers = ["time", "written at", key, "version", "outcome", "sent to", "held at the end by"];
-    let table = style.table(&headers, &rows, |_, _| None);
-    format!("{table}\nFor the messages of one write: harness trace RESULT VALUE\n")
+    let table = table(headers, rows).terminal(style);
+    format!("{table}For the messages of one write: harness trace RESULT VALUE\n")
 }
 
 fn of_value(history: &History, write: &Op, style: &Style) -> String {

@@ -13,7 +13,7 @@ use histories::history::import::Format;
 use reports::page::Findings;
 use reports::results::Failure;
 use reports::style::{Paint, Style};
-use reports::{Results, plain, table};
+use reports::{Results, plain, sections};
 
 /// The results for one file: as text, as JSON, and as data for a page.
 pub(in crate::cli) struct FileResults {
@@ -91,7 +91,8 @@ impl FileResults {
 
     /// Adds the mistakes to the text, each with the program's last lines.
     pub(super) fn show_mistakes(&mut self, style: &Style) {
-        self.text.extend(self.mistakes.iter().map(|mistake| table::failure(mistake, style, usize::MAX)));
+        let mistakes = self.mistakes.iter().map(|it| sections::with_log(&it.what, &it.log, usize::MAX));
+        self.text.extend(mistakes.map(|mistake| mistake.terminal(style)));
     }
 
     /// All that the terminal shows.

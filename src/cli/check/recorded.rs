@@ -14,7 +14,7 @@ use checks::{CHECKS, Check, CheckMode, CheckResult, Checked, Run};
 use histories::history::calls::Calls;
 use histories::history::{Durability, History, SentWrites, reader};
 use reports::results::{CheckRow, Failure};
-use reports::style::{Paint, Style};
+use reports::style::Style;
 use reports::verdict::beside_checks;
 use reports::{Results, RunFacts, plain as shown, shorten, table};
 use run::finish::checkers::{self, Programs};
@@ -126,7 +126,7 @@ fn show_text(file: &Path, history: &History, results: &Results, style: &Style, v
     let own = (history.ops.len() as u64).saturating_sub(load);
     let own = if own > 0 { format!(" and {own} of the harness's own") } else { String::new() };
     let text = format!("{}: {load} operations{own}, durability {durability}{torn}\n", file.display());
-    text + &table::answer_versions(results, style) + &table::render_checks(results, style, verbose)
+    text + &table::render_checks(results, style, verbose)
 }
 
 /// Drawings of the violations that follow from operations alone.
@@ -143,14 +143,9 @@ fn pictures(run: &Run, checked: &[Checked], style: &Style) -> String {
     let question = CheckOptions { model: Model::infer(&calls).ok(), ..CheckOptions::default() };
     for (name, _, result) in std::iter::once(first).chain(found) {
         for violation in result.violations.iter().take(MAX_DRAWN) {
-            let drawn = shown::drawn(&calls, &question, violation, style);
-            if drawn.is_empty() {
-                continue;
-            }
             let key = violation.key.as_ref().map(|key| format!(" of {key}")).unwrap_or_default();
-            let title = style.text(&shorten::text(&format!("{name}: {}{key}", violation.kind)));
-            out.push_str(&format!("\n{}\n", style.paint(Paint::Strong, &title)));
-            out.push_str(&drawn);
+            let title = shorten::text(&format!("{name}: {}{key}", violation.kind));
+            out += &shown::drawn(&calls, &question, violation, style.width).under(title).terminal(style);
         }
     }
     out

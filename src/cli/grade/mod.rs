@@ -32,6 +32,7 @@ use grade::roster::Roster;
 use grade::score::{ClassScore, SubmissionScore, score};
 use grade::{ClassPart, Rubric, parse};
 use output::{disk, file};
+use reports::document::{Doc, gap, line, paragraphs};
 use reports::progress::ProgressMode;
 use reports::style::{Style, clean, one_line};
 use runner::{self, host, own_network};
@@ -372,18 +373,12 @@ fn merge(args: &GradeArgs, rubric: &Rubric, rubric_text: Option<&str>, out: &Pat
 fn show(args: &GradeArgs, rubric: &Rubric, (class, known): (&ClassScore, &KnownResults), out: &Path) -> u8 {
     let text = match (args.format, &class.submissions[..]) {
         (Format::Table, _) => {
-            let style = Style::stdout();
-            let table = if args.references.is_some() { outputs::references } else { outputs::table };
-            format!(
-                "{}\n{}\n{}{}",
-                table(rubric, class, &style),
-                style.wrap(&outputs::machine(known), 2),
-                match outputs::missing_isolation(known) {
-                    missing if missing.is_empty() => missing,
-                    missing => style.wrap(&missing, 2) + "\n",
-                },
-                written(out, &style)
-            )
+            let table = match args.references {
+                Some(_) => outputs::references(rubric, class),
+                None => outputs::table(rubric, class, known),
+            };
+            let machine = paragraphs([outputs::machine(known), outputs::missing_isolation(known)]);
+            (table + gap() + machine + written(out)).terminal(&Style::stdout())
         }
         (Format::Csv, _) if prints_to_log() => as_log(&outputs::csv(rubric, class)),
         (Format::Csv, _) => outputs::csv(rubric, class),
@@ -397,7 +392,7 @@ fn show(args: &GradeArgs, rubric: &Rubric, (class, known): (&ClassScore, &KnownR
     print_exactly(&text);
     if args.format != Format::Table && !args.quiet {
         // Standard output is data.
-        eprint!("{}", written(out, &Style::stdout()));
+        eprint!("{}", written(out).terminal(&Style::stdout()));
     }
     if args.references.is_some() {
         return match reference::compare(rubric, class).iter().map(|(.., outcome)| outcome).max() {
@@ -411,14 +406,14 @@ fn show(args: &GradeArgs, rubric: &Rubric, (class, known): (&ClassScore, &KnownR
 }
 
 /// Where the outputs are.
-fn written(out: &Path, style: &Style) -> String {
+fn written(out: &Path) -> Doc {
     let [feedback, ..] = outputs::names::files_of("NAME");
     let files = [
         ("The points are in", Path::new("grades.csv")),
         ("The page of the class is", Path::new(outputs::names::PAGE)),
         ("Each student's feedback is in", feedback.as_path()),
     ];
-    files.map(|(what, file)| style.text(&format!("{what} {}\n", out.join(file).display()))).concat()
+    files.iter().map(|(what, file)| line(format!("{what} {}", out.join(file).display()))).collect()
 }
 
 /// Cleans the rows of a CSV file, and keeps their ends.

@@ -80,9 +80,9 @@ pub fn main(args: &SelftestArgs) -> Exit {
     let text = if args.json {
         selftest::to_json(&rows)
     } else if args.markdown {
-        selftest::markdown(&rows)
+        selftest::document(&rows).markdown()
     } else {
-        selftest::render(&rows, &Style::stdout())
+        selftest::document(&rows).terminal(&Style::stdout())
     };
     super::run::print_exactly(&text);
     Ok(if rows.iter().all(SelftestRow::passed) { EXIT_VALID } else { EXIT_INVALID })

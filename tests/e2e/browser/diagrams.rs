@@ -29,6 +29,6 @@ pub fn can_be_read(browser: &mut Browser) {
     );
     assert_eq!(shown, json!([1, 1, 1]));
     assert_eq!(browser.eval(FLAWS), json!([]));
-    let first = browser.eval("document.querySelector('.story, table').className");
-    assert_eq!(first, "story", "the story comes before the table of checks");
+    let first = browser.eval("document.querySelector('[data-field=proof], table').tagName");
+    assert_eq!(first, "DIV", "the story comes before the table of checks");
 }

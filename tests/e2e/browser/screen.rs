@@ -34,9 +34,14 @@ fn a_finding_and_all_of_its_moment_are_on_the_first_screen() {
     let browser = &mut Browser::start();
     browser.open(&file, 1366, 768, false);
     assert_eq!(browser.eval("document.documentElement.scrollHeight"), 768);
-    for part in
-        [".cause", ".violation svg", "#timeline", "#messages", "pre.log", "#events .proof[aria-current]"]
-    {
+    for part in [
+        "[data-field=cause]",
+        ".violation svg",
+        "#timeline",
+        "#messages",
+        "pre.log",
+        "#events .proof[aria-current]",
+    ] {
         in_sight(browser, part);
     }
     assert_eq!(browser.eval(diagrams::FLAWS), json!([]));
@@ -46,8 +51,8 @@ fn a_finding_and_all_of_its_moment_are_on_the_first_screen() {
 
     // Another view leads back to a fault's moment, and to the finding's.
     browser.draw_after("document.querySelectorAll('#views button')[2].click()");
-    in_sight(browser, "[data-fault]");
-    browser.draw_after("document.querySelectorAll('[data-fault] + button')[1].click()");
+    in_sight(browser, "[data-name=fault]");
+    browser.draw_after("document.querySelectorAll('[data-name=fault] button')[1].click()");
     assert_eq!(in_sight(browser, "#moment h3"), "At 7.000 s under partition A | B C");
     assert_eq!(in_sight(browser, "#events .fault"), "7.000 s  partition A | B C begins");
     browser.draw_after("document.querySelector('td a').click()");

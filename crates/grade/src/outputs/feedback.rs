@@ -6,73 +6,68 @@ use crate::journal::KnownResults;
 use crate::record::{Breakdown, CheckMark, Mark, UnitRecord};
 use crate::rubric::{Rubric, RubricItem};
 use crate::score::{CheckScore, ItemScore, SubmissionScore, runs, show};
+use reports::document::{
+    Doc, Text, code, command, heading, list, literal, painted, paragraph, paragraphs, table, title,
+};
 use reports::finding::{self, Finding};
-use reports::markdown::{cell_of, fenced, of_finding, plain};
+use reports::finding_text;
 use reports::problems::without_numbers;
+use reports::style::Paint;
 
 /// The result of a check that found a violation, and that its item does not list.
 pub(super) const UNSCORED: &str = "found a violation, which costs no points";
 
 pub fn render(rubric: &Rubric, scored: &SubmissionScore, known: &KnownResults) -> String {
+    document(rubric, scored, known).markdown()
+}
+
+fn document(rubric: &Rubric, scored: &SubmissionScore, known: &KnownResults) -> Doc {
     let [visible, hidden] = scored.by_visibility();
     let (shown, (points, of)) = (Vec::from_iter(&visible.items), visible.points());
-    let mut out = format!("# {}: {}\n\n", plain(&rubric.name), plain(&scored.name));
     let open = shown.iter().flat_map(|item| &item.checks).filter(|check| check.points.is_none());
     let open: f64 = open.map(|check| check.of).sum();
     let open = if open > 0.0 { format!(" Not decided yet: {} more.", show(open)) } else { String::new() };
-    let _ = match hidden.points().1 {
-        0.0 => writeln!(out, "**{} of {} points.**{open}\n", show(points), show(of)),
-        more => writeln!(
-            out,
-            "**{} of {} points in the visible tests.**{open} {}.\n",
-            show(points),
-            show(of),
-            of_hidden(more)
-        ),
+    let (scope, more) = match hidden.points().1 {
+        0.0 => ("", String::new()),
+        more => (" in the visible tests", format!(" {}.", of_hidden(more))),
     };
-    let assumed = known.prepared.get(&scored.name).map_or(&[][..], |prepared| &prepared.assumed);
-    if !assumed.is_empty() {
-        let lines: Vec<String> = assumed.iter().map(|what| format!("- {}", plain(what))).collect();
-        let _ = writeln!(out, "What was assumed about your files:\n\n{}\n", lines.join("\n"));
-    }
+    let mut out = title(format!("{}: {}", rubric.name, scored.name))
+        + paragraph(
+            painted(Paint::Strong, format!("{} of {} points{scope}.", show(points), show(of))) + open + more,
+        );
+    let prepared = known.prepared.get(&scored.name);
+    out += introduced("What was assumed about your files:", list(prepared.iter().flat_map(|it| &it.assumed)));
     if let Some(why) = &scored.refused {
         let end = if why.ends_with('?') { "" } else { "." };
-        let _ = writeln!(out, "It could not be graded: {}{end}\n", plain(why));
-        if scored.needs_review() {
-            out.push_str("It is marked for review, and earns nothing until somebody has looked at it.\n");
-        }
-        let log =
-            known.prepared.get(&scored.name).map(|prepared| prepared.log.join("\n")).unwrap_or_default();
-        if !log.is_empty() {
-            let _ = writeln!(out, "The last lines that the build printed:\n\n{}\n", fenced(&log));
-        }
-        return out;
+        let review = "It is marked for review, and earns nothing until somebody has looked at it.";
+        let log = prepared.map(|prepared| prepared.log.join("\n")).unwrap_or_default();
+        return out
+            + paragraph(format!("It could not be graded: {why}{end}"))
+            + paragraphs(scored.needs_review().then_some(review))
+            + introduced("The last lines that the build printed:", code(&log));
     }
-    out.push_str("| test | check | points | result |\n|---|---|---|---|\n");
+    let mut rows = Vec::new();
     for item in &shown {
         for check in &item.checks {
-            let points = check.points.map_or("–".to_owned(), show);
-            let _ = writeln!(
-                out,
-                "| {} | {} | {points} of {} | {} |",
-                cell_of(&item.name),
-                cell_of(&check.check),
-                show(check.of),
-                cell_of(&describe_result(check))
-            );
+            let points = format!("{} of {}", check.points.map_or("–".to_owned(), show), show(check.of));
+            rows.push([&item.name, &check.check, &points, &describe_result(check)].map(Text::from));
         }
-        for check in &item.unscored {
-            let _ = writeln!(out, "| {} | {} | | {UNSCORED} |", cell_of(&item.name), cell_of(check));
-        }
+        rows.extend(item.unscored.iter().map(|check| [&item.name, check, "", UNSCORED].map(Text::from)));
     }
+    out += table(["test", "check", "points", "result"], rows);
     let losses = losses(rubric, &shown, &scored.name, known);
     let sections = sections(&losses);
     let mut counted: Vec<&Loss> = Vec::new();
     for (number, section) in (1..).zip(&sections) {
-        out.push_str(&of_section(number, section, &counted));
+        out += of_section(number, section, &counted);
         counted.extend(&section.losses);
     }
-    out + &unscored(rubric, &scored.name, known, &sections)
+    out + unscored(rubric, &scored.name, known, &sections)
+}
+
+/// `body` after a sentence, unless it is empty.
+fn introduced(sentence: &str, body: Doc) -> Doc {
+    if body.is_empty() { body } else { paragraph(sentence) + body }
 }
 
 /// All that students learn of hidden items.
@@ -81,7 +76,7 @@ pub(super) fn of_hidden(points: f64) -> String {
 }
 
 /// The sections for violations that cost no points, unless they are among those `told`.
-fn unscored(rubric: &Rubric, submission: &str, known: &KnownResults, told: &[Section]) -> String {
+fn unscored(rubric: &Rubric, submission: &str, known: &KnownResults, told: &[Section]) -> Doc {
     let mut found = Vec::new();
     for item in rubric.items.iter().filter(|item| item.visible) {
         for unit in runs(item, submission, &known.units) {
@@ -90,16 +85,16 @@ fn unscored(rubric: &Rubric, submission: &str, known: &KnownResults, told: &[Sec
     }
     found
         .retain(|(new, _)| !told.iter().flat_map(|section| &section.finding).any(|old| old.kind == new.kind));
-    let mut out = String::new();
+    let mut out = Doc::default();
     for (number, (finding, places)) in (told.len() + 1..).zip(finding::distinct(found)) {
         let (item, unit, _) = places[0];
         let reason = match places.iter().all(|(.., is_doubtful)| *is_doubtful) {
             true => "The machine was busy, so your program may not be to blame.",
             false => "It breaks a rule all the same.",
         };
-        let title =
-            format!("\n## {number}. {}\n\n**This cost no points.** {reason}\n\n", plain(finding.heading()));
-        out.push_str(&with_rerun(title + &origin(item, unit) + &of_finding(&finding), unit));
+        out += heading(format!("{number}. {}", finding.heading()))
+            + paragraph(painted(Paint::Strong, "This cost no points.") + " " + reason)
+            + of_run(item, unit, finding_text::body(&finding));
     }
     out
 }
@@ -214,7 +209,7 @@ fn sections<'a>(losses: &'a [Loss<'a>]) -> Vec<Section<'a>> {
 }
 
 /// `counted`: the losses of the sections before it.
-fn of_section(number: usize, Section { finding, losses }: &Section, counted: &[&Loss]) -> String {
+fn of_section(number: usize, Section { finding, losses }: &Section, counted: &[&Loss]) -> Doc {
     let Loss { item, unit, mark, .. } = losses[0];
     let failure = format!("Your program {}", mark.breakdown.map_or("could not be tested", Breakdown::words));
     let title = match finding {
@@ -223,48 +218,29 @@ fn of_section(number: usize, Section { finding, losses }: &Section, counted: &[&
         None if mark.not_run => &failure,
         None => "Some checks failed",
     };
-    let mut out = format!("\n## {number}. {}\n\n{}\n\n", plain(title), cost(losses, counted));
-    out.push_str(&origin(item, unit));
-    match finding {
-        Some(finding) => out.push_str(&of_finding(finding)),
-        None => {
-            let _ = writeln!(out, "{}.\n", plain(&capital(mark.why.trim_end_matches('.'))));
-            if mark.mark == Mark::Undecided {
-                out.push_str("These checks earn nothing until somebody has looked at them.\n\n");
-            }
-            if !unit.log.is_empty() {
-                let _ =
-                    writeln!(out, "The last lines of the node's log:\n\n{}\n", fenced(&unit.log.join("\n")));
-            }
-        }
-    }
-    with_rerun(out, unit)
+    let body = finding.as_ref().map(finding_text::body).unwrap_or_else(|| {
+        let undecided = "These checks earn nothing until somebody has looked at them.";
+        paragraph(capital(mark.why.trim_end_matches('.')) + ".")
+            + paragraphs((mark.mark == Mark::Undecided).then_some(undecided))
+            + introduced("The last lines of the node's log:", code(&unit.log.join("\n")))
+    });
+    heading(format!("{number}. {title}")) + paragraph(cost(losses, counted)) + of_run(item, unit, body)
 }
 
-fn origin(item: &RubricItem, unit: &UnitRecord) -> String {
-    let about = if item.about.is_empty() { String::new() } else { format!(" {}", plain(&item.about)) };
-    format!("What follows is from run {} of the test {}.{about}\n\n", unit.unit.repeat, plain(&item.name))
-}
-
-/// Ends the section `out` with the ways to see its run.
-fn with_rerun(mut out: String, unit: &UnitRecord) -> String {
-    if !unit.rerun.is_empty() {
-        let commands = fenced(&unit.rerun);
-        let _ = writeln!(
-            out,
-            "To see it yourself, paste this into a shell in the folder of your program:\n\n{commands}\n"
-        );
-    }
-    if !unit.folder.is_empty() {
-        let _ = writeln!(out, "The files of that run are in `{}`.\n", unit.folder.replace('`', "'"));
-    }
-    out.truncate(out.trim_end().len());
-    out + "\n"
+/// Puts `body` between the name of its run and the ways to see that run.
+fn of_run(item: &RubricItem, unit: &UnitRecord, body: Doc) -> Doc {
+    let files = Text::from("The files of that run are in ") + literal(&unit.folder) + ".";
+    paragraph(format!(
+        "What follows is from run {} of the test {}. {}",
+        unit.unit.repeat, item.name, item.about
+    )) + body
+        + command("To see it yourself, paste this into a shell in the folder of your program", &unit.rerun)
+        + paragraphs((!unit.folder.is_empty()).then_some(files))
 }
 
 /// `**This cost 30 points:** convergence and lww in outage; lww in delay.` Points that several problems lost together count for
 /// the first, so that the costs add up to what is missing.
-fn cost(losses: &[&Loss], counted: &[&Loss]) -> String {
+fn cost(losses: &[&Loss], counted: &[&Loss]) -> Text {
     let (mut own, mut shared): (Vec<&Loss>, Vec<&Loss>) = (Vec::new(), Vec::new());
     for &loss in losses {
         let is_among = |others: &[&Loss]| others.iter().any(|other| std::ptr::eq(other.mark, loss.mark));
@@ -280,11 +256,11 @@ fn cost(losses: &[&Loss], counted: &[&Loss]) -> String {
         Mark::Undecided => format!("This leaves {points} {unit} open"),
         _ => format!("This cost {points} {unit}"),
     };
-    let own = (!own.is_empty()).then(|| format!("**{cost}:** {}.", named(&own)));
+    let own = (!own.is_empty()).then(|| painted(Paint::Strong, cost + ":") + format!(" {}. ", named(&own)));
     let too = if own.is_some() { "It also fails" } else { "This fails" };
     let shared =
         (!shared.is_empty()).then(|| format!("{too} {}; those points are counted above.", named(&shared)));
-    own.into_iter().chain(shared).collect::<Vec<_>>().join(" ")
+    own.unwrap_or_default() + shared.unwrap_or_default()
 }
 
 /// `convergence and lww in outage; lww in delay`
@@ -298,7 +274,7 @@ fn named(losses: &[&Loss]) -> String {
         }
     }
     let each = items.iter().map(|(name, checks)| format!("{} in {name}", checks::list(checks)));
-    plain(&each.collect::<Vec<_>>().join("; "))
+    each.collect::<Vec<_>>().join("; ")
 }
 
 fn capital(text: &str) -> String {

@@ -27,8 +27,8 @@ pub use gradescope::render as gradescope;
 pub use json::render as json;
 pub use machine::{missing_isolation, summary as machine};
 pub use names::folder_of;
-pub use references::render as references;
-pub use table::render as table;
+pub use references::document as references;
+pub use table::document as table;
 
 use super::journal::KnownResults;
 use super::rubric::Rubric;

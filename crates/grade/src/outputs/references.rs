@@ -5,47 +5,37 @@ use crate::reference::{Outcome, compare};
 use crate::rubric::Rubric;
 use crate::score::{ClassScore, SubmissionScore, show};
 use checks::counted;
-use reports::style::{Paint, Style, clean, one_line};
+use reports::cells;
+use reports::document::{Doc, gap, painted, paragraph, table};
+use reports::style::Paint;
 
 /// One row for each reference that was graded.
-pub fn render(rubric: &Rubric, class: &ClassScore, style: &Style) -> String {
+pub fn document(rubric: &Rubric, class: &ClassScore) -> Doc {
     let compared = compare(rubric, class);
     let mut rows = Vec::new();
     for (reference, scored, outcome) in &compared {
         let (least, most) = (show(*reference.points.start()), show(*reference.points.end()));
         let expected = if least == most { least } else { format!("{least} to {most}") };
-        let sign = match outcome {
-            Outcome::AsExpected => "✓",
-            Outcome::Undecided => "? not decided",
-            Outcome::TooFew => "✗ too few",
-            Outcome::TooMany => "✗ too many",
+        let (paint, sign) = match outcome {
+            Outcome::AsExpected => (Paint::Good, "✓"),
+            Outcome::Undecided => (Paint::Doubt, "? not decided"),
+            Outcome::TooFew => (Paint::Bad, "✗ too few"),
+            Outcome::TooMany => (Paint::Bad, "✗ too many"),
         };
-        rows.push(vec![
-            scored.name.clone(),
-            expected,
-            format!("{} {sign}", show(scored.points().0)),
-            lost(scored),
-        ]);
+        let got = painted(paint, format!("{} {sign}", show(scored.points().0)));
+        rows.push(cells![&scored.name, expected, got, lost(scored)]);
     }
-    let paint = |column: usize, text: &str| match column {
-        2 if text.contains('✗') => Some(Paint::Bad),
-        2 if text.contains('?') => Some(Paint::Doubt),
-        2 => Some(Paint::Good),
-        _ => None,
-    };
-    format!(
-        "{}\n{}\n{} of {} got the points expected.\n",
-        style.table(&["reference", "expected", "got", "lost"], &rows, paint),
-        remarks(class),
-        compared.iter().filter(|(.., outcome)| *outcome == Outcome::AsExpected).count(),
-        counted(compared.len(), "reference")
-    )
+    let right = compared.iter().filter(|(.., outcome)| *outcome == Outcome::AsExpected).count();
+    table(["reference", "expected", "got", "lost"], rows)
+        + remarks(class)
+        + gap()
+        + paragraph(format!("{right} of {} got the points expected.", counted(compared.len(), "reference")))
 }
 
 /// `10 in outage (lww); 5 in delay (crashes)`
 fn lost(scored: &SubmissionScore) -> String {
     if let Some(why) = &scored.refused {
-        return one_line(&clean(why), usize::MAX);
+        return why.clone();
     }
     let each = scored.items.iter().filter_map(|item| {
         let (points, of) = item.points();

@@ -203,7 +203,7 @@ fn the_state_of_the_machine_is_reported() {
 fn the_table_says_what_most_fail_and_where_to_look() {
     let (rubric, names, known) = class();
     let style = reports::style::Style::PLAIN;
-    insta::assert_snapshot!(table(&rubric, &score(&rubric, &names, &known), &style));
+    insta::assert_snapshot!(table(&rubric, &score(&rubric, &names, &known), &known).terminal(&style));
 }
 
 #[test]
@@ -221,8 +221,9 @@ fn feedback_describes_failures_without_hidden_items() {
         assert!(!text.contains("secret") && !text.contains("nobody may read"), "{text}");
     }
     insta::assert_snapshot!("feedback_hostile", feedback::render(&rubric, &class.submissions[0], &known));
-    insta::assert_snapshot!("feedback_max", feedback::render(&rubric, &class.submissions[2], &known));
-    insta::assert_snapshot!("feedback_zoe", feedback::render(&rubric, &class.submissions[3], &known));
+    // That of zoe, who is undecided, is in the snapshot for Gradescope.
+    let unbuilt = feedback::render(&rubric, &class.submissions[2], &known);
+    assert!(unbuilt.contains("(exit status: 2)") && unbuilt.contains("\ncc: error\n"), "{unbuilt}");
 }
 
 #[test]
@@ -395,7 +396,7 @@ fn told(like: &CheckMark, unscored: Vec<Unscored>) -> [String; 3] {
     known.add(JournalLine::Unit(UnitRecord { unit, checks, unscored, ..UnitRecord::default() }));
     let class = score(&rubric, &["ann".to_owned()], &known);
     [
-        table(&rubric, &class, &reports::style::Style::stdout()),
+        table(&rubric, &class, &known).terminal(&reports::style::Style::PLAIN),
         page::render(&rubric, &class, &known),
         feedback::render(&rubric, &class.submissions[0], &known),
     ]

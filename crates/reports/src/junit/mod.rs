@@ -176,7 +176,7 @@ fn failed(results: &Results, check: &CheckRow, here: &[&ViolationRow], total: u6
         let _ = writeln!(body, "the same problem as in {other}");
     }
     for violation in own.iter().take(SHOWN_PER_CASE) {
-        let case = finding_text::case(&Finding::of_violation(check, violation));
+        let case = case(&Finding::of_violation(check, violation));
         let _ = write!(body, "\n{}\n{case}", violations::title(violation));
     }
     let hidden = own.len().saturating_sub(SHOWN_PER_CASE);
@@ -187,6 +187,21 @@ fn failed(results: &Results, check: &CheckRow, here: &[&ViolationRow], total: u6
         let _ = write!(body, "\nhint: {}\n", finding.hint);
     }
     Outcome::Failed(worst.kind.clone(), message, body)
+}
+
+/// The cause and the proof, neither wrapped nor escaped.
+fn case(finding: &Finding) -> String {
+    let rows = [
+        ("cause: ", &finding.cause),
+        ("log: ", &finding.logged),
+        ("proof: ", &finding.story),
+        ("", &finding.proof.join("\n")),
+        ("", &finding.diagram),
+        ("node: ", &finding.nodes.join(", ")),
+        ("faults: ", &finding_text::faults(finding).0.join("\n")),
+        ("at end: ", &finding.now),
+    ];
+    rows.iter().filter(|(_, text)| !text.is_empty()).map(|(label, text)| format!("{label}{text}\n")).collect()
 }
 
 /// Information that is not the outcome of any case.

@@ -1,9 +1,9 @@
 //! Formats the comparison of a matrix, one line per cell.
 
-use std::fmt::Write as _;
-
 use super::{CellFigures, MatrixCell, MatrixSummary, Stale};
+use crate::document::{Doc, Text, line, more, painted, paragraph, table, title};
 use crate::evidence::duration;
+use crate::sections;
 use crate::style::{Paint, Style};
 use checks::Verdict;
 use histories::history::Level;
@@ -14,7 +14,7 @@ const SHOWN_CELLS: usize = 8;
 /// A column: its header, and its text for each cell of the matrix.
 struct Column {
     head: String,
-    texts: Vec<String>,
+    texts: Vec<Text>,
 }
 
 impl MatrixSummary {
@@ -28,73 +28,41 @@ impl MatrixSummary {
         } else {
             format!("{} of {planned} cells", self.cells.len())
         };
-        let line =
+        let head =
             format!("{} · {} · {cells} · {}", self.workload, names.join(" × "), checks::counted(runs, "run"));
-        let mut out = format!("{}\n", style.paint(Paint::Strong, &style.wrap(&line, 2)));
-        out.push_str(&self.tables(self.columns(), style));
+        let mut out = title(head) + self.table(self.columns());
         for level in self.stale_levels().into_iter().filter(|_| !self.has_unlike_loads()) {
-            let line = format!(
+            let heading = format!(
                 "P(stale) of {} by the time since the last acknowledged write to the key",
                 reads(&level)
             );
-            let _ = writeln!(out, "\n{}", style.paint(Paint::Strong, &style.wrap(&line, 2)));
-            out.push_str(&self.tables(self.ages(&level), style));
+            out += self.table(self.ages(&level)).under(heading);
         }
-        out.push_str(&self.not_valid(style));
-        out
+        (out + self.not_valid()).terminal(style)
     }
 
-    /// Distributes the columns over as few tables as possible that fit the width, each starting with the
-    /// axes. Keeps columns of the same theme together if possible.
-    fn tables(&self, themes: Vec<Vec<Column>>, style: &Style) -> String {
-        let axis = |name: &String| Column {
-            head: name.clone(),
-            texts: self.cells.iter().map(|cell| shown(cell.cell.get(name))).collect(),
-        };
-        let axes: Vec<Column> = self.axes.iter().map(|known| axis(&known.name)).collect();
-        let fits = |group: &[&Column]| {
-            let (heads, rows) = laid_out(&axes, group);
-            style.fits(&heads, &rows)
-        };
-        let mut groups: Vec<Vec<&Column>> = Vec::new();
-        let mut add = |columns: Vec<_>| match groups.last_mut() {
-            Some(group) if fits(&[group.as_slice(), &columns].concat()) => group.extend(columns),
-            _ => groups.push(columns),
-        };
-        for theme in &themes {
-            let columns: Vec<&Column> = theme.iter().collect();
-            match fits(&columns) {
-                true => add(columns),
-                false => columns.into_iter().for_each(|column| add(vec![column])),
-            }
-        }
-        let mut out = String::new();
-        for group in &groups {
-            let (heads, rows) = laid_out(&axes, group);
-            let verdicts = heads.iter().position(|head| *head == VERDICT);
-            let table = style.table(&heads, &rows, |column, text| {
-                let first = text.split(' ').next().filter(|_| Some(column) == verdicts)?;
-                Verdict::from_name(first).map(Paint::of)
-            });
-            let _ = writeln!(out, "{table}");
-        }
-        out
+    /// The axes, and then `columns`.
+    fn table(&self, columns: Vec<Column>) -> Doc {
+        let axes =
+            self.axes.iter().map(|axis| self.column(&axis.name, |cell| shown(cell.cell.get(&axis.name))));
+        let all: Vec<Column> = axes.chain(columns).collect();
+        let row = |at: usize| all.iter().map(move |column| column.texts[at].clone());
+        table(all.iter().map(|column| &column.head), (0..self.cells.len()).map(row))
+            .with_keys(self.axes.len())
     }
 
-    fn column(&self, head: impl Into<String>, text: impl Fn(&MatrixCell) -> String) -> Column {
-        Column { head: head.into(), texts: self.cells.iter().map(text).collect() }
+    fn column<T: Into<Text>>(&self, head: impl Into<String>, text: impl Fn(&MatrixCell) -> T) -> Column {
+        Column { head: head.into(), texts: self.cells.iter().map(|cell| text(cell).into()).collect() }
     }
 
-    /// The columns for which at least one cell has a figure, by theme.
-    fn columns(&self) -> Vec<Vec<Column>> {
-        let mut themes = vec![self.outcomes()];
-        if self.has_unlike_loads() {
-            return themes;
+    /// The columns for which at least one cell has a figure.
+    fn columns(&self) -> Vec<Column> {
+        let mut columns = self.outcomes();
+        if !self.has_unlike_loads() {
+            columns.extend(self.levels().iter().flat_map(|level| self.staleness(level)));
+            columns.extend([self.writes(), self.latencies(), self.rates()].into_iter().flatten());
         }
-        themes.extend(self.levels().iter().map(|level| self.staleness(level)));
-        themes.extend([self.writes(), self.latencies(), self.rates()]);
-        themes.retain(|theme| !theme.is_empty());
-        themes
+        columns
     }
 
     /// Whether two cells have no operation in common, as in a suite. Their figures cannot be compared.
@@ -107,7 +75,10 @@ impl MatrixSummary {
     }
 
     fn outcomes(&self) -> Vec<Column> {
-        let mut columns = vec![self.column(VERDICT, verdict), self.column("violations", violations)];
+        let mut columns = vec![
+            self.column("verdict", |cell| painted(Paint::of(cell.verdict), verdict(cell))),
+            self.column("violations", violations),
+        ];
         if self.cells.iter().any(|cell| quorums(&cell.figures).is_some()) {
             columns.insert(0, self.column("R+W : N", |cell| or_dash(quorums(&cell.figures))));
         }
@@ -119,9 +90,10 @@ impl MatrixSummary {
             self.column(format!("stale {}", reads(level)), |cell| or_dash(measured(cell, level).map(share))),
         ];
         if self.cells.iter().any(|cell| stale(cell, level).is_some()) {
-            columns
-                .push(self.column("behind p50/max ms", |cell| or_dash(stale(cell, level).and_then(behind))));
-            columns.push(self.column("versions behind", |cell| {
+            columns.push(self.column(format!("{} behind p50/max ms", reads(level)), |cell| {
+                or_dash(stale(cell, level).and_then(behind))
+            }));
+            columns.push(self.column(format!("{} versions behind", reads(level)), |cell| {
                 or_dash(stale(cell, level).map(|stale| stale.versions_behind_max.to_string()))
             }));
         }
@@ -155,7 +127,7 @@ impl MatrixSummary {
     }
 
     /// P(stale) of one level by age, omitting ages without reads.
-    fn ages(&self, level: &str) -> Vec<Vec<Column>> {
+    fn ages(&self, level: &str) -> Vec<Column> {
         let all = self.cells.iter().filter_map(|cell| measured(cell, level)).flat_map(|stale| &stale.by_age);
         let mut bounds: Vec<(u64, Option<u64>)> =
             all.filter(|age| age.reads > 0).map(|age| (age.from_ms, age.until_ms)).collect();
@@ -173,7 +145,7 @@ impl MatrixSummary {
                 or_dash(age.map(|age| percent(age.stale, age.reads)))
             })
         };
-        vec![bounds.into_iter().map(column).collect()]
+        bounds.into_iter().map(column).collect()
     }
 
     /// Levels for which at least one cell has reads.
@@ -202,42 +174,37 @@ impl MatrixSummary {
 
     /// Lists the cells that are not valid with the reason, and the command to repeat the first one; or states
     /// that all are valid.
-    fn not_valid(&self, style: &Style) -> String {
-        let mut out = String::new();
+    fn not_valid(&self) -> Doc {
         let mut listed: Vec<&MatrixCell> =
             self.cells.iter().filter(|cell| cell.verdict != Verdict::Valid).collect();
         if listed.is_empty() {
-            let line = match self.cells.len() {
-                0 => "no cell was run".to_owned(),
-                1 => "the cell was valid".to_owned(),
-                count => format!("all {count} cells were valid"),
-            };
-            let paint = if self.cells.is_empty() { Paint::Doubt } else { Paint::Good };
-            let _ = writeln!(out, "{}", style.paint(paint, &line));
-            return out;
+            return paragraph(match self.cells.len() {
+                0 => painted(Paint::Doubt, "no cell was run"),
+                1 => painted(Paint::Good, "the cell was valid"),
+                count => painted(Paint::Good, format!("all {count} cells were valid")),
+            });
         }
         // A stable sort: worst first, then in the order in which they were run.
         listed.sort_by_key(|cell| std::cmp::Reverse(cell.verdict));
-        out.push('\n');
+        let mut out = Doc::default();
         for cell in listed.iter().take(SHOWN_CELLS) {
             let run = cell.runs.iter().find(|run| run.verdict == cell.verdict);
             let why = run.and_then(|run| run.why.first()).map(|why| format!(": {why}")).unwrap_or_default();
-            let line = format!("{} {}{why}", self.name(cell), cell.verdict.name());
-            let _ = writeln!(out, "{}", style.paint(Paint::of(cell.verdict), &style.wrap(&line, 2)));
+            out += paragraph(painted(
+                Paint::of(cell.verdict),
+                format!("{} {}{why}", self.name(cell), cell.verdict.name()),
+            ));
         }
-        let hidden = listed.len().saturating_sub(SHOWN_CELLS);
-        if hidden > 0 {
-            let _ = writeln!(out, "and {hidden} more in matrix.json");
-        }
+        out += more(listed.len().saturating_sub(SHOWN_CELLS), "in matrix.json");
         if let Some(run) = listed[0].runs.iter().find(|run| run.verdict == listed[0].verdict) {
-            if let Some(folder) = &run.folder {
-                let _ = writeln!(out, "All files of the first of them are in {}", style.text(folder));
-            }
-            if !run.rerun.is_empty() {
-                let _ = writeln!(out, "Run it again with the same seed:\n  {}", style.text(&run.rerun));
-            }
+            out += run
+                .folder
+                .iter()
+                .map(|folder| line(format!("All files of the first of them are in {folder}")))
+                .collect();
+            out += sections::rerun(&run.rerun);
         }
-        out
+        out.apart()
     }
 
     /// Such as `W=1 R=3`.
@@ -250,17 +217,6 @@ impl MatrixSummary {
 /// Formats a value; an empty one as `""`.
 fn shown(value: Option<&String>) -> String {
     value.filter(|value| !value.is_empty()).cloned().unwrap_or_else(|| "\"\"".to_owned())
-}
-
-const VERDICT: &str = "verdict";
-
-fn laid_out<'c>(axes: &'c [Column], group: &[&'c Column]) -> (Vec<&'c str>, Vec<Vec<String>>) {
-    let all: Vec<&Column> = axes.iter().chain(group.iter().copied()).collect();
-    let heads = all.iter().map(|column| column.head.as_str()).collect();
-    let count = all.iter().map(|column| column.texts.len()).max().unwrap_or(0);
-    let row =
-        |at: usize| all.iter().map(|column| column.texts.get(at).cloned().unwrap_or_default()).collect();
-    (heads, (0..count).map(row).collect())
 }
 
 fn or_dash(text: Option<String>) -> String {

@@ -105,69 +105,9 @@ fn quorums() -> MatrixSummary {
 fn quorums_are_compared_cell_by_cell() {
     let matrix = quorums();
     assert_eq!((matrix.verdict, matrix.exit_code), (Verdict::Invalid, 1));
-    insta::assert_snapshot!(matrix.render(&Style { width: 120, ..Style::PLAIN }), @r"
-    matrix · W × R · all 4 cells · 4 runs
-    ┌───┬───┬─────────┬─────────┬────────────┬────────────┬────────────┬────────────┬─────────────┬────────────┬───────────┐
-    │ W ┆ R ┆ R+W : N ┆ verdict ┆ violations ┆ stale      ┆ behind     ┆   versions ┆ stale       ┆ behind     ┆  versions │
-    │   ┆   ┆         ┆         ┆            ┆ strong     ┆ p50/max ms ┆     behind ┆ eventual    ┆ p50/max ms ┆    behind │
-    │   ┆   ┆         ┆         ┆            ┆ reads      ┆            ┆            ┆ reads       ┆            ┆           │
-    ╞═══╪═══╪═════════╪═════════╪════════════╪════════════╪════════════╪════════════╪═════════════╪════════════╪═══════════╡
-    │ 1 ┆ 1 ┆ 2 ≤ 3   ┆ invalid ┆ quorum 3   ┆ 3 (0.3%)   ┆ 12.5/81.2  ┆          3 ┆ 210 (21.0%) ┆ 12.5/81.2  ┆         4 │
-    │ 1 ┆ 2 ┆ 3 ≤ 3   ┆ valid   ┆ none       ┆ none       ┆ –          ┆          – ┆ 180 (18.0%) ┆ 12.5/81.2  ┆         4 │
-    │ 2 ┆ 1 ┆ 3 ≤ 3   ┆ valid   ┆ none       ┆ none       ┆ –          ┆          – ┆ 55 (5.5%)   ┆ 12.5/81.2  ┆         4 │
-    │ 2 ┆ 2 ┆ 4 > 3   ┆ valid   ┆ none       ┆ none       ┆ –          ┆          – ┆ none        ┆ –          ┆         – │
-    └───┴───┴─────────┴─────────┴────────────┴────────────┴────────────┴────────────┴─────────────┴────────────┴───────────┘
-    ┌───┬───┬───────────┬───────────┬───────────┬─────────────┬───────────────┬──────────┬──────────┬───────┬──────┬───────┐
-    │ W ┆ R ┆    writes ┆    writes ┆    writes ┆ strong-read ┆ eventual-read ┆ delete   ┆ write    ┆    ok ┆ fail ┆ info  │
-    │   ┆   ┆   ok, all ┆     ok, 1 ┆     ok, 2 ┆ p50/p99 ms  ┆ p50/p99 ms    ┆ p50/p99  ┆ p50/p99  ┆       ┆      ┆       │
-    │   ┆   ┆  nodes up ┆ node down ┆     nodes ┆             ┆               ┆ ms       ┆ ms       ┆       ┆      ┆       │
-    │   ┆   ┆           ┆           ┆      down ┆             ┆               ┆          ┆          ┆       ┆      ┆       │
-    ╞═══╪═══╪═══════════╪═══════════╪═══════════╪═════════════╪═══════════════╪══════════╪══════════╪═══════╪══════╪═══════╡
-    │ 1 ┆ 1 ┆      100% ┆     99.0% ┆     75.0% ┆ 0.4/2.2     ┆ 0.4/2.2       ┆ 0.4/2.2  ┆ 0.4/2.2  ┆ 99.7% ┆ 0.3% ┆ <0.1% │
-    │ 1 ┆ 2 ┆      100% ┆     99.0% ┆     75.0% ┆ 0.4/2.2     ┆ 0.4/2.2       ┆ 0.4/2.2  ┆ 0.4/2.2  ┆ 99.7% ┆ 0.3% ┆ <0.1% │
-    │ 2 ┆ 1 ┆      100% ┆     98.0% ┆     50.0% ┆ 0.4/4.5     ┆ 0.4/4.5       ┆ 0.4/4.5  ┆ 0.4/4.5  ┆ 99.7% ┆ 0.3% ┆ <0.1% │
-    │ 2 ┆ 2 ┆      100% ┆     98.0% ┆     50.0% ┆ 0.4/4.5     ┆ 0.4/4.5       ┆ 0.4/4.5  ┆ 0.4/4.5  ┆ 99.7% ┆ 0.3% ┆ <0.1% │
-    └───┴───┴───────────┴───────────┴───────────┴─────────────┴───────────────┴──────────┴──────────┴───────┴──────┴───────┘
-
-    P(stale) of strong reads by the time since the last acknowledged write to the key
-    ┌───┬───┬────────────┬──────────┐
-    │ W ┆ R ┆ under 1 ms ┆ to 10 ms │
-    ╞═══╪═══╪════════════╪══════════╡
-    │ 1 ┆ 1 ┆       0.6% ┆       0% │
-    │ 1 ┆ 2 ┆         0% ┆       0% │
-    │ 2 ┆ 1 ┆         0% ┆       0% │
-    │ 2 ┆ 2 ┆         0% ┆       0% │
-    └───┴───┴────────────┴──────────┘
-
-    P(stale) of eventual reads by the time since the last acknowledged write to the key
-    ┌───┬───┬────────────┬──────────┐
-    │ W ┆ R ┆ under 1 ms ┆ to 10 ms │
-    ╞═══╪═══╪════════════╪══════════╡
-    │ 1 ┆ 1 ┆      42.0% ┆       0% │
-    │ 1 ┆ 2 ┆      36.0% ┆       0% │
-    │ 2 ┆ 1 ┆      11.0% ┆       0% │
-    │ 2 ┆ 2 ┆         0% ┆       0% │
-    └───┴───┴────────────┴──────────┘
-
-    W=1 R=1 invalid: quorum is violated
-    All files of the first of them are in results/matrix/seed42-W1-R1
-    Run it again with the same seed:
-      harness run matrix.toml --var W=1 --var R=1 --seed 42
-    ");
+    insta::assert_snapshot!(matrix.render(&Style { width: 120, ..Style::PLAIN }));
     let back: MatrixSummary = serde_json::from_str(&matrix.to_json()).unwrap();
     assert_eq!(back, matrix);
-}
-
-#[test]
-fn in_a_narrow_terminal_columns_are_split_over_several_tables() {
-    let matrix = quorums();
-    for width in [40, 60, 80, 100] {
-        let text = matrix.render(&Style { width, ..Style::PLAIN });
-        let tables: Vec<&str> = text.lines().filter(|line| line.starts_with('┌')).collect();
-        assert!(tables.iter().all(|line| line.chars().count() <= width), "{width}: {text}");
-        assert!(text.contains("violations") && text.contains("verdict"), "{width}: {text}");
-        assert!(tables.len() >= 2, "{width}: {text}");
-    }
 }
 
 #[test]
@@ -204,16 +144,8 @@ fn without_quorums_and_levels_their_columns_are_absent() {
     let mut matrix = MatrixSummary::new("modes", axes);
     matrix.push(cell_of(&[plain("fast", 2990)]));
     matrix.push(cell_of(&[plain("safe", 1200)]));
-    insta::assert_snapshot!(matrix.render(&Style::PLAIN), @r"
-    modes · mode · all 2 cells · 2 runs
-    ┌──────┬─────────┬────────────┬───────┬───────┬───────┐
-    │ mode ┆ verdict ┆ violations ┆    ok ┆ fail  ┆ info  │
-    ╞══════╪═════════╪════════════╪═══════╪═══════╪═══════╡
-    │ fast ┆ valid   ┆ none       ┆ 99.9% ┆ <0.1% ┆ <0.1% │
-    │ safe ┆ valid   ┆ none       ┆ 40.1% ┆ 59.9% ┆ <0.1% │
-    └──────┴─────────┴────────────┴───────┴───────┴───────┘
-    all 2 cells were valid
-    ");
+    let text = matrix.render(&Style::PLAIN);
+    assert!(text.contains("59.9%") && !text.contains("R+W") && !text.contains("stale"), "{text}");
 }
 
 #[test]

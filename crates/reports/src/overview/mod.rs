@@ -3,17 +3,19 @@
 
 mod row;
 
-use std::fmt::Write as _;
 use std::path::Path;
 
 pub use row::WorkloadRow;
 use row::{Ending, Remark, RunRef, Weight};
 
+use super::document::{
+    Doc, brief, choice, code, command, field, gap, if_shortened, line, painted, paragraph,
+};
 use super::finding::{self, Finding};
-use super::finding_text::{self, Context, Shape};
+use super::finding_text::{self, Context};
 use super::github;
-use super::screen::{self, ReportPart};
 use super::style::{Paint, Style, one_line};
+use super::table::MORE;
 use super::verdict::EXIT_VALID;
 use checks::list;
 
@@ -34,38 +36,31 @@ type Place<'r> = (&'r WorkloadRow, &'r RunRef);
 /// It is shortened so that it fits on a screen with the lines that were `printed` before it; `None`: it is complete.
 pub fn render(rows: &[WorkloadRow], exit_code: u8, printed: Option<usize>, style: &Style) -> String {
     let (findings, remarks) = (findings(rows), remarks(rows));
-    let mut parts = Vec::new();
+    let mut out = Doc::default();
     for (at, (finding, places)) in findings.iter().enumerate() {
         let context = Context {
             found: Some(found_in(places)),
             report: report_command(places[0].1),
             has_ending: at == 0,
         };
-        let forms = finding_text::forms(finding, &context, style);
-        parts.push(ReportPart { forms, rank: if at == 0 { 0 } else { 2 } });
+        out += choice(if at == 0 { 0 } else { 2 }, finding_text::forms(finding, &context));
     }
-    parts.extend(remarks.iter().map(|(remark, places)| of_remark(remark, places, style)));
+    out += remarks.iter().map(|(remark, places)| of_remark(remark, places, style.width)).collect();
     let decisive = remarks.iter().filter(|(remark, _)| remark.weight == Weight::Decisive);
     let first = findings.iter().map(|(_, places)| places).chain(decisive.map(|(_, places)| places)).next();
-    let advice = advice(first.map(|places| places[0]), style);
+    let advice = advice(first.map(|places| places[0]));
     let any = rows.iter().filter_map(|row| row.last.as_ref());
     let folder = first.map(|places| places[0].1).into_iter().chain(any).find_map(short_folder);
     let page = folder.map(|folder| format!("{folder}/report.html"));
     let advice = match findings.first() {
-        Some((finding, _)) => advice + "\n" + &finding_text::ending(finding, true, page.as_deref(), style),
-        None => {
-            page.map(|page| style.advice("To see a run in the browser", &page)).unwrap_or_default() + &advice
-        }
+        Some((finding, _)) => advice + gap() + finding_text::ending(finding, true, page.as_deref()),
+        None => command("To see a run in the browser", &page.unwrap_or_default()) + advice,
     };
-    let whole = |more: bool| {
-        let more = if more { screen::MORE } else { "" };
-        let end = format!("\n{more}{advice}{}", verdict(rows, exit_code, style));
-        [parts.clone(), vec![ReportPart::fixed(end)]].concat()
-    };
+    out += gap() + if_shortened(line(MORE)) + advice + verdict(rows, exit_code);
     let all = if exit_code == EXIT_VALID { PASSING_LINES } else { FAILING_LINES };
     // If the workloads alone fill the screen, a shorter summary gains nothing.
     let room = |printed: usize| if printed + LEAST_LINES <= all { all - printed } else { all / 2 };
-    screen::fitted(whole, printed.map(room))
+    out.on_screen(style, printed.map(room))
 }
 
 /// GitHub's `::error …` lines: one for each distinct finding, and for each other reason why a run is not valid.
@@ -129,21 +124,16 @@ fn found_in(places: &[Place]) -> String {
     }
 }
 
-fn of_remark(remark: &Remark, places: &[Place], style: &Style) -> ReportPart {
+fn of_remark(remark: &Remark, places: &[Place], width: usize) -> Doc {
     let text = format!("{}{}", if remark.weight == Weight::Note { "note: " } else { "" }, remark.text);
-    let found = found_in(places);
-    let short = format!("\n{}\n", style.paint(Paint::Doubt, &style.wrap(&text, 2)))
-        + &finding_text::row("found", Shape::Sentences, &found, style);
-    let line = style.line(&text, &format!(" ({})", places[0].0.workload()));
+    let short = gap() + paragraph(painted(Paint::Doubt, &text)) + field("found", paragraph(found_in(places)));
+    let least = brief(1, text, &format!(" ({})", places[0].0.workload()));
     if remark.weight != Weight::Decisive {
-        let rank = if remark.weight == Weight::Note { 4 } else { 3 };
-        return ReportPart { forms: vec![short, line, String::new()], rank };
+        return choice(if remark.weight == Weight::Note { 4 } else { 3 }, [short, least, Doc::default()]);
     }
-    let log: Vec<String> = remark.log.iter().map(|line| one_line(line.trim_end(), 2 * style.width)).collect();
-    let whole = short.clone()
-        + &finding_text::row("log", Shape::Lines, &log.join("\n"), style)
-        + &finding_text::row("next", Shape::Command, &report_command(places[0].1).unwrap_or_default(), style);
-    ReportPart { forms: vec![whole, short, line], rank: 1 }
+    let log: Vec<String> = remark.log.iter().map(|line| one_line(line.trim_end(), 2 * width)).collect();
+    let next = line(report_command(places[0].1).unwrap_or_default());
+    choice(1, [short.clone() + field("log", code(&log.join("\n"))) + field("next", next), short, least])
 }
 
 /// The folder of a run, by the shorter path through the link `latest` if that leads to it.
@@ -159,28 +149,24 @@ fn report_command(run: &RunRef) -> Option<String> {
 }
 
 /// What to do next, with the run that was shown `first`.
-fn advice(first: Option<Place>, style: &Style) -> String {
-    let mut out = String::new();
+fn advice(first: Option<Place>) -> Doc {
+    let mut out = Doc::default();
     let Some((row, run)) = first else { return out };
     if let Some(folder) = short_folder(run).filter(|_| run.can_shrink && run.faults > 0) {
         let shrink = format!("harness shrink {}", shell_words::quote(&folder));
-        out += &style.advice(&format!("To find which faults make {} fail", row.workload()), &shrink);
+        out += command(&format!("To find which faults make {} fail", row.workload()), &shrink);
     }
-    if !run.rerun.is_empty() {
-        out += &style.advice(&format!("To run {} again with the same seed", row.workload()), &run.rerun);
-    }
-    out
+    out + command(&format!("To run {} again with the same seed", row.workload()), &run.rerun)
 }
 
-fn verdict(rows: &[WorkloadRow], exit_code: u8, style: &Style) -> String {
+fn verdict(rows: &[WorkloadRow], exit_code: u8) -> Doc {
     let count = |ending: Ending| {
         let count = rows.iter().filter(|row| row.ending() == ending).count();
         (count > 0).then(|| format!("{count} {}", ending.name()))
     };
     let counts: Vec<String> = Ending::WORST_FIRST.into_iter().filter_map(count).collect();
     let ending = Ending::of(exit_code);
-    let mut out = style.paint(ending.paint(), &ending.name().to_uppercase());
+    let name = painted(ending.paint(), ending.name().to_uppercase());
     // Not wrapped, so that the last line always begins with the verdict.
-    let _ = writeln!(out, " {} workloads: {}", rows.len(), counts.join(", "));
-    out
+    line(name + format!(" {} workloads: {}", rows.len(), counts.join(", ")))
 }

@@ -1,50 +1,48 @@
 //! What a run cost and how fast it was, in the figures that Maelstrom's workloads set goals for.
 
-use std::fmt::Write as _;
-
 use serde_json::Value as Json;
 
-use super::html::{shown, table_of};
+use crate::cells;
+use crate::document::{Doc, heading, painted, paragraph, paragraphs, table};
 use crate::evidence::scalar;
 use crate::results::Results;
+use crate::style::Paint;
+use checks::counted;
 
 /// The section; empty unless the harness routed the messages of the run.
-pub(super) fn section(results: &Results) -> String {
-    let Some(counts) = results.messages else { return String::new() };
+pub(super) fn section(results: &Results) -> Doc {
+    let Some(counts) = results.messages else { return Doc::default() };
     let stats = |name: &str| results.checks.iter().find_map(|check| check.stats.get(name));
     let goals = stats("goals").and_then(Json::as_array);
-    let title = if goals.is_some() { "Goals" } else { "Messages and latency" };
-    let mut out = format!("<section><h2>{title}</h2>\n");
-    if let Some(goals) = goals {
-        let row = |goal: &Json| {
-            let cell = |name: &str| shown(&scalar(&goal[name]));
-            let class = match goal["verdict"].as_str() {
-                Some("met") => "valid",
-                Some("missed") => "invalid",
-                _ => "unknown",
-            };
-            let verdict = format!("<span class=\"{class}\">{}</span>", cell("verdict"));
-            vec![cell("figure"), cell("measured"), cell("goal"), verdict]
+    let row = |goal: &Json| {
+        let [figure, measured, wanted, verdict] =
+            ["figure", "measured", "goal", "verdict"].map(|name| scalar(&goal[name]));
+        let paint = match verdict.as_str() {
+            "met" => Paint::Good,
+            "missed" => Paint::Bad,
+            _ => Paint::Doubt,
         };
-        let rows: Vec<Vec<String>> = goals.iter().map(row).collect();
-        out.push_str(&table_of(&["figure", "measured", "goal", "verdict"], &rows));
-    }
-    let _ = write!(out, "<p>Servers sent each other {}", checks::counted(counts.of_servers, "message"));
-    if counts.operations > 0 {
-        let each = counts.of_servers as f64 / counts.operations as f64;
-        let _ = write!(
-            out,
-            ", which is {each:.2} for each of {}",
-            checks::counted(counts.operations, "operation")
-        );
-    }
-    let _ = write!(out, ". They exchanged {} with clients.", checks::counted(counts.of_clients, "message"));
-    if let Some(latency) = stats("visible_after_ms") {
-        let [median, longest] = ["p50", "max"].map(|name| shown(&scalar(&latency[name])));
-        let _ = write!(
-            out,
-            " For the values that were not lost, the time until they were in every read had a median of {median} ms, and a maximum of {longest} ms."
-        );
-    }
-    out + "</p></section>\n"
+        cells![figure, measured, wanted, painted(paint, verdict)]
+    };
+    let each = match counts.operations {
+        0 => String::new(),
+        all => format!(
+            ", which is {:.2} for each of {}",
+            counts.of_servers as f64 / all as f64,
+            counted(all, "operation")
+        ),
+    };
+    let [servers, clients] = [counts.of_servers, counts.of_clients].map(|count| counted(count, "message"));
+    let latency = stats("visible_after_ms").map(|latency| {
+        let [median, longest] = ["p50", "max"].map(|name| scalar(&latency[name]));
+        format!(
+            "For the values that were not lost, the time until they were in every read had a median of {median} ms, and a maximum of {longest} ms."
+        )
+    });
+    heading(if goals.is_some() { "Goals" } else { "Messages and latency" })
+        + table(["figure", "measured", "goal", "verdict"], goals.into_iter().flatten().map(row))
+        + paragraph(format!(
+            "Servers sent each other {servers}{each}. They exchanged {clients} with clients."
+        ))
+        + paragraphs(latency)
 }

@@ -1,10 +1,8 @@
-//! The pieces of HTML and SVG that all parts of the page use.
+//! The pieces of HTML and SVG that the pictures of the page share.
 
-use std::fmt::Write as _;
-
+pub(super) use crate::document::html::{escape, shown};
 use crate::problems::{Found, Problem};
 use crate::results::ViolationRow;
-use crate::style::clean;
 
 /// Maximum number of findings drawn per problem; the page states the total.
 pub(super) const DRAWN: usize = 20;
@@ -51,44 +49,8 @@ pub(super) fn rows(text: &str, letters: usize) -> Vec<String> {
     rows
 }
 
-/// A table that scrolls horizontally on narrow screens. Cells are HTML.
-pub(super) fn table_of(headers: &[&str], rows: &[Vec<String>]) -> String {
-    let head: String = headers.iter().map(|name| format!("<th scope=\"col\">{name}</th>")).collect();
-    let mut out =
-        format!("<div class=\"wide\" tabindex=\"0\"><table><thead><tr>{head}</tr></thead><tbody>\n");
-    for row in rows {
-        // On a phone each row becomes a card, whose lines are labelled with the column's name.
-        let cell = |(name, cell): (&&str, &String)| format!("<td data-name=\"{name}\">{cell}</td>");
-        let cells: String = headers.iter().zip(row).map(cell).collect();
-        let _ = writeln!(out, "<tr>{cells}</tr>");
-    }
-    out.push_str("</tbody></table></div>\n");
-    out
-}
-
 pub(super) fn figure(Drawing { wide, narrow }: &Drawing, caption: &str) -> String {
     format!("<figure tabindex=\"0\">{wide}{narrow}<figcaption>{caption}</figcaption></figure>\n")
-}
-
-/// Escapes text as the content of an element or a quoted attribute.
-pub fn escape(text: &str) -> String {
-    let mut out = String::with_capacity(text.len());
-    for letter in text.chars() {
-        match letter {
-            '&' => out.push_str("&amp;"),
-            '<' => out.push_str("&lt;"),
-            '>' => out.push_str("&gt;"),
-            '"' => out.push_str("&quot;"),
-            '\'' => out.push_str("&#39;"),
-            letter => out.push(letter),
-        }
-    }
-    out
-}
-
-/// Makes untrusted text safe to show.
-pub fn shown(text: &str) -> String {
-    escape(&clean(text))
 }
 
 /// The findings of a problem that are drawn, most informative first.

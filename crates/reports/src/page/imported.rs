@@ -12,6 +12,7 @@ use loads::Shape;
 
 use super::diagram::MAX_OPS;
 use super::run_files::RunFiles;
+use crate::document::Doc;
 use crate::plain;
 use crate::proof::proof_row;
 use crate::results::{Results, ViolationRow};
@@ -61,7 +62,7 @@ impl Findings {
 pub struct Imported {
     pub results: Results,
     history: History,
-    ladder: Vec<Vec<String>>,
+    ladder: (Doc, Vec<&'static str>),
 }
 
 impl Imported {
@@ -85,7 +86,9 @@ impl Imported {
         [results.load.ok, results.load.fail, results.load.info] =
             [Outcome::Ok, Outcome::Fail, Outcome::Info].map(count);
         (results.verdict, results.why) = (verdict, found.summary(verdict));
-        let ladder = found.levels.iter().flat_map(|levels| plain::rungs(levels, found.model)).collect();
+        let ladder = found.levels.as_ref().map_or_else(Default::default, |levels| {
+            (plain::rungs(levels, found.model), levels.rungs.iter().map(|rung| rung.name).collect())
+        });
         Imported { results: results.shortened(), history, ladder }
     }
 
@@ -124,7 +127,7 @@ fn add_proof(
     // Transactions have a picture of their own, as a cycle or a list.
     let text = match violation.diagram {
         Some(_) if violation.kind != "not-linearizable" => details.told.join("\n"),
-        _ => plain::drawn(calls, &judged.options, violation, &WIDE),
+        _ => plain::drawn(calls, &judged.options, violation, WIDE.width).terminal(&WIDE),
     };
     let text = format!("{}\n{}", text.trim_matches('\n'), plain::size(violation));
     row.diagram = (!violation.ops.is_empty()).then_some(text);

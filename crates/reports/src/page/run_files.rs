@@ -8,6 +8,7 @@ use std::path::Path;
 use super::logs::{NodeLog, moments_ms};
 use super::messages::Messages;
 use crate::Results;
+use crate::document::Doc;
 use crate::shrunk::{self, Shrinking};
 use histories::history::sent::MESSAGES_FILE_NAME;
 use histories::history::{History, excerpts};
@@ -36,9 +37,9 @@ pub struct RunFiles<'a> {
     pub messages: Messages,
     /// What shrinking found out, if the run is its result.
     pub shrunk: Option<Shrinking>,
-    /// `None` for a run. For a history that was judged by its operations alone, the levels of the ladder, if any were decided:
-    /// name, verdict and reason.
-    pub ladder: Option<&'a [Vec<String>]>,
+    /// `None` for a run. For a history that was judged by its operations alone, the table of the levels that were decided, and
+    /// their names.
+    pub ladder: Option<&'a (Doc, Vec<&'static str>)>,
 }
 
 impl<'a> RunFiles<'a> {

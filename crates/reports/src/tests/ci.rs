@@ -229,6 +229,6 @@ fn step_summaries_stay_below_the_limit_of_github() {
     }
     let text = std::fs::read_to_string(&path).unwrap();
     assert!(text.len() > 900_000 && text.len() <= 1 << 20, "{}", text.len());
-    assert!(text.starts_with("## ❌ invalid: outage · seed 42\n"), "{}", &text[..80]);
+    assert!(text.starts_with("## ❌ invalid: outage · seed 42 "), "{}", &text[..80]);
     assert!(text.contains("The rest did not fit here"));
 }

@@ -261,34 +261,6 @@ fn without_scripts_the_page_has_static_pictures() {
 }
 
 #[test]
-fn the_cause_of_a_violation_comes_before_its_story_on_the_page() {
-    let mut results = diverged_runs();
-    for violation in results.checks.iter_mut().flat_map(|check| &mut check.violations) {
-        (violation.cause, violation.story) = ("The-cause.".to_owned(), "The-story.".to_owned());
-    }
-    let text = page::render(&results, &RunFiles::default());
-    assert!(text.find("The-cause.").unwrap() < text.find("The-story.").unwrap(), "{text}");
-}
-
-#[test]
-fn a_finding_reads_from_its_headline_to_its_hint() {
-    let mut results = diverged_runs();
-    for violation in results.checks.iter_mut().flat_map(|check| &mut check.violations) {
-        (violation.headline, violation.cause) = ("The-headline".to_owned(), "The-cause.".to_owned());
-        violation.hint = Some("See `<here>`.".to_owned());
-    }
-    let html = page::render(&results, &RunFiles::default());
-    let parts = [
-        "<h2>The-headline",
-        "<b>Rule:",
-        "The-cause.",
-        "<pre class=\"operations",
-        "See <code>&lt;here&gt;</code>.",
-    ];
-    assert!(parts.map(|part| html.find(part).expect(part)).is_sorted());
-}
-
-#[test]
 fn long_logs_are_shown_around_the_write_that_the_final_reads_disagree_on() {
     let folder = tempfile::tempdir().unwrap();
     std::fs::create_dir(folder.path().join("nodes")).unwrap();

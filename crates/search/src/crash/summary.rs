@@ -10,6 +10,8 @@ use tracer::record::{Moment, Tear};
 use super::life::Stage;
 use crate::kind::ViolationKind;
 use checks::evidence::Entry;
+use reports::document::{Doc, code, field, gap, line, painted, paragraph, paragraphs};
+use reports::style::Paint;
 use reports::verdict::{EXIT_BROKEN, EXIT_INTERRUPTED, EXIT_INVALID, EXIT_UNKNOWN, EXIT_VALID};
 
 /// A search that has tried fewer states, and has others left, has hardly looked.
@@ -179,50 +181,42 @@ impl Summary {
         self.coverage.states.values().all(|share| share.tried == share.all)
     }
 
-    /// For a terminal.
-    pub fn text(&self) -> String {
-        let mut lines = Vec::new();
+    pub fn document(&self) -> Doc {
+        let mut out = Doc::default();
         for finding in &self.findings {
-            lines.push(format!("FOUND  {}, after {} s", finding.kind, finding.after_ms / 1000));
-            lines.extend([format!("  {}", finding.story), format!("  It follows {}:", finding.cause())]);
-            lines.extend(finding.calls.iter().map(|call| format!("      {call}")));
             let ((tried, failed), folder) = (finding.repeated, finding.folder.display());
-            lines.push(format!("  The damaged files failed again {failed} times of {tried}."));
-            lines.extend([
-                format!("  to send:  {folder}"),
-                format!("  again:    sh {folder}/repeat.sh"),
-                String::new(),
-            ]);
+            out += line(painted(
+                Paint::Bad,
+                format!("FOUND  {}, after {} s", finding.kind, finding.after_ms / 1000),
+            )) + field("seen", paragraph(&finding.story))
+                + field("cause", paragraph(finding.cause()) + code(&finding.calls.join("\n")))
+                + field("", paragraph(format!("The damaged files failed again {failed} times of {tried}.")))
+                + field("to send", line(folder.to_string()))
+                + field("again", line(format!("sh {folder}/repeat.sh")))
+                + gap();
         }
         for Finding { kind, folder, .. } in &self.gone {
-            lines.push(format!("{kind} was found earlier ({}), but did not occur again\n", folder.display()));
+            out += paragraph(format!(
+                "{kind} was found earlier ({}), but did not occur again",
+                folder.display()
+            )) + gap();
         }
-        lines.extend(self.coverage_lines());
-        lines.extend(self.left_out.iter().map(|what| format!("not tried  {what}")));
+        out += self.covered() + field("not tried", paragraphs(&self.left_out));
         if let Some((why, folder)) = &self.doubt {
-            lines.extend([
-                format!("undecided  {why}"),
-                format!("           its files are in {}", folder.display()),
-            ]);
+            out +=
+                field("undecided", paragraph(why) + line(format!("its files are in {}", folder.display())));
         }
-        let go_on = if self.is_complete() {
-            "; all states were tried"
-        } else {
-            "; the same command tries the other states"
+        let conclusion = match self.exit_code() {
+            EXIT_INVALID => &checks::counted(self.findings.len(), "finding"),
+            EXIT_VALID if self.is_complete() => "nothing found; all states were tried",
+            EXIT_VALID => "nothing found; the same command tries the other states",
+            EXIT_UNKNOWN => &format!("undecided, as {}", self.doubt().unwrap_or_default()),
+            _ => "ended early with nothing found",
         };
-        let name = &self.workload;
-        lines.push(String::new());
-        lines.push(match (self.exit_code(), self.findings.len()) {
-            (EXIT_INVALID, 1) => format!("{name}: 1 finding"),
-            (EXIT_INVALID, count) => format!("{name}: {count} findings"),
-            (EXIT_VALID, _) => format!("{name}: nothing found{go_on}"),
-            (EXIT_UNKNOWN, _) => format!("{name}: undecided, as {}", self.doubt().unwrap_or_default()),
-            _ => format!("{name}: ended early with nothing found"),
-        });
-        lines.join("\n") + "\n"
+        out + gap() + line(format!("{}: {conclusion}", self.workload))
     }
 
-    fn coverage_lines(&self) -> Vec<String> {
+    fn covered(&self) -> Doc {
         let Coverage { points, kinds, states } = &self.coverage;
         let of = |Share { tried, all }: &Share, what: &str| format!("{tried} of {all} {what}");
         let moments =
@@ -230,10 +224,7 @@ impl Summary {
         let mut shown: Vec<String> =
             moments.iter().filter_map(|(moment, what)| Some(of(points.get(moment)?, what))).collect();
         shown.extend(points.get(&Moment::End).filter(|end| end.tried > 0).map(|_| "the end".to_owned()));
-        let mut lines = Vec::new();
-        lines.extend(
-            (kinds.all > 0).then(|| format!("points     {}; {}", shown.join(", "), of(kinds, "kinds"))),
-        );
+        let points = (kinds.all > 0).then(|| format!("{}; {}", shown.join(", "), of(kinds, "kinds")));
         let stages = [
             (Stage::FirstStart, "in the first start"),
             (Stage::Load, "under the load"),
@@ -245,12 +236,9 @@ impl Summary {
             (Stage::NewWrite, "after a new write"),
             (Stage::Error, "with a call that fails"),
         ];
-        let shown = stages
+        let states = stages
             .iter()
             .filter_map(|(stage, what)| Some(of(states.get(stage).filter(|it| it.all > 0)?, what)));
-        lines.extend(
-            shown.enumerate().map(|(row, text)| format!("{:11}{text}", if row == 0 { "states" } else { "" })),
-        );
         let counts = [
             (self.passed, "passed"),
             (self.same, "equal to another"),
@@ -262,17 +250,14 @@ impl Summary {
             .filter(|(count, _)| *count > 0)
             .map(|(count, word)| format!("{count} {word}"))
             .collect();
-        lines.extend(
-            (!counts.is_empty()).then(|| {
-                format!("verdicts   {}, in the model {}", counts.join(", "), self.file_system.name())
-            }),
-        );
+        let verdicts = (!counts.is_empty())
+            .then(|| format!("{}, in the model {}", counts.join(", "), self.file_system.name()));
         let checks: Vec<String> =
             self.checks.iter().map(|(check, states)| format!("{check} in {states}")).collect();
-        lines.extend(
-            (self.passed > 0 && !checks.is_empty()).then(|| format!("decided    {}", checks.join(", "))),
-        );
-        lines.push(format!("time       {} recoveries in {} s", self.recoveries, self.took_ms / 1000));
-        lines
+        field("points", paragraphs(points))
+            + field("states", paragraphs(states))
+            + field("verdicts", paragraphs(verdicts))
+            + field("decided", paragraphs((self.passed > 0).then(|| checks.join(", "))))
+            + field("time", paragraph(format!("{} recoveries in {} s", self.recoveries, self.took_ms / 1000)))
     }
 }

@@ -1,7 +1,6 @@
 //! What a hunt has found and tried.
 
 use std::collections::BTreeMap;
-use std::fmt::Write as _;
 use std::path::PathBuf;
 
 use serde::{Deserialize, Serialize};
@@ -9,6 +8,9 @@ use serde::{Deserialize, Serialize};
 use crate::kind::ViolationKind;
 use checks::evidence::{Because, Entry};
 use reports::assertions::coverage;
+use reports::document::{Doc, field, gap, line, painted, paragraph, paragraphs};
+use reports::results::SIMULATED;
+use reports::style::Paint;
 use reports::verdict::{EXIT_BROKEN, EXIT_INTERRUPTED, EXIT_INVALID, EXIT_UNKNOWN, EXIT_VALID};
 
 /// The most assertions that are counted: a program may put values into their messages.
@@ -166,94 +168,88 @@ impl Summary {
         self.tried.evidence().into_iter().filter_map(|entry| entry.open)
     }
 
-    /// For a terminal.
-    pub fn text(&self) -> String {
-        let mut lines = Vec::new();
-        for finding in &self.findings {
-            lines.push(format!("FOUND  {}, in run {}", finding.kind, finding.after_runs));
-            lines.push(format!("  {}", finding.story));
-            lines.extend(finding.also.iter().map(|kind| format!("  also {kind}")));
-            let needs = finding.needs.as_deref().or(self.crashes.is_none().then_some("seen, but not shrunk"));
-            lines.extend(needs.map(|needs| format!("  {needs}")));
-            lines.push(format!("  again:    harness run {}", finding.workload.display()));
-            lines.extend(
-                finding
-                    .results
-                    .iter()
-                    .map(|folder| format!("  evidence: harness report {}", folder.display())),
-            );
-            if let Some(folder) = finding.results.as_ref().filter(|_| self.simulated) {
-                let does = if self.replayed.contains(folder) {
-                    ""
-                } else {
-                    "  (did not repeat the run, and says why)"
-                };
-                lines.push(format!("  exactly:  harness replay {}{does}", folder.display()));
-            }
-            lines.push(String::new());
-        }
+    pub fn document(&self) -> Doc {
+        let mut out: Doc = self.findings.iter().map(|finding| self.of_finding(finding) + gap()).collect();
         for Finding { kind, workload, .. } in &self.gone {
-            lines.push(format!("{kind} was found earlier, but {} did not fail again\n", workload.display()));
+            out +=
+                paragraph(format!("{kind} was found earlier, but {} did not fail again", workload.display()))
+                    + gap();
         }
-        let Tried {
-            valid,
-            invalid,
-            undecided,
-            broken,
-            why,
-            checks,
-            faults,
-            moments,
-            assertions,
-            took_ms,
-            ..
-        } = &self.tried;
+        out + self.coverage() + gap() + line(format!("{}: {}", self.workload, self.conclusion()))
+    }
+
+    fn of_finding(&self, finding: &Finding) -> Doc {
+        let needs = finding.needs.as_deref().or(self.crashes.is_none().then_some("seen, but not shrunk"));
+        let mut out =
+            line(painted(Paint::Bad, format!("FOUND  {}, in run {}", finding.kind, finding.after_runs)))
+                + field("seen", paragraph(&finding.story))
+                + field("also", paragraphs(finding.also.iter().map(ToString::to_string)))
+                + field("faults", paragraphs(needs))
+                + field("again", line(format!("harness run {}", finding.workload.display())));
+        if let Some(folder) = &finding.results {
+            out += field("evidence", line(format!("harness report {}", folder.display())));
+            if self.simulated {
+                let differs =
+                    (!self.replayed.contains(folder)).then_some("(did not repeat the run, and says why)");
+                out += field(
+                    "exactly",
+                    line(format!("harness replay {}", folder.display())) + paragraphs(differs),
+                );
+            }
+        }
+        out
+    }
+
+    fn coverage(&self) -> Doc {
+        let Tried { valid, invalid, undecided, broken, .. } = self.tried;
+        let Tried { why, checks, faults, moments, assertions, took_ms, .. } = &self.tried;
         let mut runs =
             format!("{} in {} s: {valid} valid, {invalid} invalid", self.tried.runs(), took_ms / 1000);
         for (count, word) in [(undecided, "undecided"), (broken, "not carried out")] {
-            if *count > 0 {
-                // Writing to a string cannot fail.
-                let _ = write!(runs, ", {count} {word}");
-            }
+            runs.extend((count > 0).then(|| format!(", {count} {word}")));
         }
-        lines.push(format!("runs     {runs}"));
-        lines.extend(self.simulated.then(|| format!("         {}", reports::results::SIMULATED)));
-        lines.extend(why.iter().map(|why| format!("         the last without a verdict: {why}")));
+        let last = why.iter().map(|why| format!("the last without a verdict: {why}"));
         let checks: Vec<String> = checks.iter().map(|(check, runs)| format!("{check} in {runs}")).collect();
-        lines.extend((!checks.is_empty()).then(|| format!("decided  {}", checks.join(", "))));
         let faults: Vec<String> = faults.iter().map(|(kind, count)| format!("{count} {kind}")).collect();
-        lines.push(format!(
-            "faults   {}",
-            if faults.is_empty() { "none".to_owned() } else { faults.join(", ") }
-        ));
-        lines.extend(self.open().map(|why| format!("open     {why}")));
         let moments: Vec<String> =
             moments.iter().map(|(moment, (hit, asked))| format!("{moment} {hit} of {asked}")).collect();
-        lines.extend((!moments.is_empty()).then(|| format!("triggers {}", moments.join(", "))));
         let covered = assertions.iter().map(|(message, runs)| (message.as_str(), *runs > 0));
-        lines.extend(coverage(covered).map(|sentence| format!("coverage {sentence}")));
-        lines.push(match &self.crashes {
-            Some(Crashes { node, points, kinds, states, struck }) => format!(
-                "states   {struck} of {states}, at {points} crash points of {node}, of {kinds} kinds\n         \
-                 not tried: crashes before the load, and during a recovery\n"
-            ),
-            None => format!("states   {}\n", self.states),
-        });
-        lines.push(match (self.exit_code(), self.findings.len()) {
-            (EXIT_INVALID, 1) => format!("{}: 1 kind of violation", self.workload),
-            (EXIT_INVALID, count) => format!("{}: {count} kinds of violations", self.workload),
-            (EXIT_VALID, _) if self.crashes.as_ref().is_some_and(|it| self.tried.runs() >= it.states) => {
-                format!("{}: nothing found in all of its runs", self.workload)
+        let states = match &self.crashes {
+            Some(Crashes { node, points, kinds, states, struck }) => {
+                paragraph(format!(
+                    "{struck} of {states}, at {points} crash points of {node}, of {kinds} kinds"
+                )) + paragraph("not tried: crashes before the load, and during a recovery")
             }
-            (EXIT_VALID, _) => format!("{}: nothing found; the same command searches on", self.workload),
-            (EXIT_UNKNOWN, _) if valid + invalid > undecided + broken && self.open().next().is_some() => {
-                format!("{}: undecided, as not every kind of fault was tested", self.workload)
+            None => paragraph(self.states.to_string()),
+        };
+        field("runs", paragraph(runs) + paragraphs(self.simulated.then_some(SIMULATED)) + paragraphs(last))
+            + field("decided", paragraph(checks.join(", ")))
+            + field(
+                "faults",
+                paragraph(if faults.is_empty() { "none".to_owned() } else { faults.join(", ") }),
+            )
+            + field("open", paragraphs(self.open()))
+            + field("triggers", paragraph(moments.join(", ")))
+            + field("coverage", paragraphs(coverage(covered)))
+            + field("states", states)
+    }
+
+    fn conclusion(&self) -> String {
+        let Tried { valid, invalid, undecided, broken, .. } = self.tried;
+        let sentence = match self.exit_code() {
+            EXIT_INVALID => {
+                &checks::counted_as(self.findings.len(), "kind of violation", "kinds of violations")
             }
-            (EXIT_UNKNOWN, _) => {
-                format!("{}: undecided, as too few runs with faults came to a verdict", self.workload)
+            EXIT_VALID if self.crashes.as_ref().is_some_and(|it| self.tried.runs() >= it.states) => {
+                "nothing found in all of its runs"
             }
-            _ => format!("{}: ended early with nothing found; the same command searches on", self.workload),
-        });
-        lines.join("\n") + "\n"
+            EXIT_VALID => "nothing found; the same command searches on",
+            EXIT_UNKNOWN if valid + invalid > undecided + broken && self.open().next().is_some() => {
+                "undecided, as not every kind of fault was tested"
+            }
+            EXIT_UNKNOWN => "undecided, as too few runs with faults came to a verdict",
+            _ => "ended early with nothing found; the same command searches on",
+        };
+        sentence.to_owned()
     }
 }

@@ -65,15 +65,15 @@ fn an_assertion_is_a_new_state_when_it_is_first_true_at_any_node() {
 #[test]
 fn the_summary_names_the_assertions_that_no_run_made_true() {
     let mut summary = Summary::default();
-    assert!(!summary.text().contains("coverage"));
+    assert!(!summary.document().markdown().contains("Coverage"));
     for run in [[("x", 0), ("y", 0)], [("x", 1), ("y", 0)], [("x", 0), ("z", 1)]] {
         let assertions = run.map(|(message, runs)| (message.to_owned(), runs)).into();
         summary.tried.add(&Tried { assertions, ..Tried::default() });
     }
     assert!(
-        summary.text().contains("\ncoverage 2 of 3 assertions covered; never true: `y`\n"),
+        summary.document().markdown().contains("2 of 3 assertions covered; never true: \\`y"),
         "{}",
-        summary.text()
+        summary.document().markdown()
     );
 }
 
@@ -222,7 +222,11 @@ fn a_kind_that_has_tested_no_node_with_data_stays_open() {
     };
     let mut summary = Summary { tried: run(0), ..Summary::default() };
     assert_eq!(summary.exit_code(), 3);
-    assert!(summary.text().contains("\nopen     no `pause` tested a node"), "{}", summary.text());
+    assert!(
+        summary.document().markdown().contains("**Open:** no \\`pause"),
+        "{}",
+        summary.document().markdown()
+    );
     summary.tried.add(&run(1));
     assert_eq!(summary.exit_code(), 0);
 }

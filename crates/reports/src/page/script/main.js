@@ -170,7 +170,7 @@ function addButtons() {
   };
   document.querySelectorAll('details.violation').forEach((element) => {
     element.querySelector('summary').addEventListener('click', () => element.open || showProof(element));
-    element.querySelector(':scope > .story').append(' ', button('Show on the timeline', () => {
+    (element.querySelector(':scope > [data-field="proof"]') ?? element).append(' ', button('Show on the timeline', () => {
       showProof(element);
       revealTimeline();
     }));
@@ -181,9 +181,9 @@ function addButtons() {
       showProof(document.querySelector(`${link.hash} .violation`));
     });
   });
-  document.querySelectorAll('[data-fault]').forEach((element) => {
-    const fault = meta.faults[Number(element.dataset.fault)];
-    element.after(' ', button('show', () => {
+  document.querySelectorAll('[data-view="Faults"] td:first-child').forEach((element, at) => {
+    const fault = meta.faults[at];
+    element.append(' ', button('show', () => {
       const to = fault.to ?? whole.to;
       const margin = Math.max(1000, (to - fault.from) * 0.15);
       show(fault.from - margin, to + margin);

@@ -95,7 +95,7 @@ fn counts(name: String, row: &Json) -> Option<Vec<String>> {
         cells.push(row.get(count)?.as_u64()?.to_string());
     }
     for latency in ["p50_ms", "p90_ms", "p99_ms", "max_ms"] {
-        cells.push(number(row, latency).map_or_else(|| "–".to_owned(), |ms| format!("{ms:.1}")));
+        cells.push(number(row, latency).map_or_else(|| "–".to_owned(), |ms| format!("{ms:.2}")));
     }
     Some(cells)
 }

@@ -4,12 +4,11 @@ use std::fs;
 use std::io::{self, Write as _};
 use std::path::Path;
 
-use super::finding::{self, Finding};
-use super::markdown;
-use super::results::{CheckRow, Results};
+use super::finding::Finding;
+use super::results::Results;
 use super::style::{clean, one_line};
-use super::verdict::{EXIT_VALID, beside_checks, is_open};
-use checks::{CheckMode, Verdict};
+use super::verdict::{EXIT_VALID, beside_checks};
+use super::{markdown, problems};
 
 /// GitHub rejects step summaries above 1 MiB.
 const SUMMARY_LIMIT: u64 = 1 << 20;
@@ -18,7 +17,7 @@ const RESERVED: u64 = 512;
 /// Maximum length of an annotation's message, in characters; GitHub truncates at 4 KiB.
 const MESSAGE_WIDTH: usize = 1000;
 
-/// `::error …` lines: one per problem, one per check that could not be judged, and one for the run itself.
+/// `::error …` lines: one for the run itself, one per problem, and one for each other reason of the verdict.
 pub fn annotations(results: &Results) -> String {
     let mut out = String::new();
     let mut error = |title: &str, message: &str| {
@@ -28,17 +27,18 @@ pub fn annotations(results: &Results) -> String {
     if results.exit_code == EXIT_VALID {
         return out;
     }
-    let why = beside_checks(results);
+    let mut why = beside_checks(results);
     if !why.is_empty() {
         error("the run could not be judged", &why.join("; "));
     }
-    for found in finding::all(&results.checks).iter().filter(|found| !found.is_allowed) {
-        error(&checks::list(&found.checks), &of_finding(found));
+    for problem in problems::group(&results.checks).iter().filter(|problem| problem.mode.forbids_violations())
+    {
+        let found = Finding::of(problem);
+        error(&checks::list(&found.checks), &of_finding(&found));
+        why.push(problem.title());
     }
-    for check in &results.checks {
-        if let Some(message) = message(check, &results.checks) {
-            error(&check.name, &message);
-        }
+    for other in results.why.iter().filter(|other| !why.contains(other)) {
+        error(results.verdict.name(), other);
     }
     out
 }
@@ -60,25 +60,6 @@ pub(crate) fn of_finding(finding: &Finding) -> String {
 /// Whether this process is a step of GitHub Actions.
 pub fn is_running() -> bool {
     std::env::var_os("GITHUB_ACTIONS").is_some_and(|value| value == "true")
-}
-
-/// The message of a check, or `None` if it came out as expected.
-fn message(check: &CheckRow, checks: &[CheckRow]) -> Option<String> {
-    match (check.mode, check.verdict) {
-        (CheckMode::Reported, _)
-        | (CheckMode::Required | CheckMode::Optional, Verdict::Valid)
-        | (CheckMode::ExpectedToFail, Verdict::Invalid) => None,
-        (_, Verdict::Unknown) => is_open(check, checks).then(|| {
-            format!("could not be decided: {}", check.reason.as_deref().unwrap_or("no reason given"))
-        }),
-        (CheckMode::ExpectedToFail, Verdict::Valid) => {
-            Some("was expected to fail, but no violation was found".to_owned())
-        }
-        // Otherwise its problems are reported.
-        (CheckMode::Required | CheckMode::Optional, Verdict::Invalid) => {
-            check.violations.is_empty().then(|| "is violated".to_owned())
-        }
-    }
 }
 
 /// Appends as many sections of the run as fit to a step's summary.

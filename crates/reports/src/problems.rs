@@ -368,21 +368,7 @@ mod tests {
 
     #[test]
     fn findings_about_other_messages_of_a_topic_are_other_problems() {
-        let row = |op, f: &str| ProofRow {
-            sent_as: None,
-            custom: false,
-            op,
-            process: None,
-            node: None,
-            f: f.to_owned(),
-            key: None,
-            value: serde_json::Value::Null,
-            version: None,
-            outcome: "ok".to_owned(),
-            error: None,
-            invoked_ms: 0.0,
-            returned_ms: None,
-        };
+        let row = |op, f: &str| ProofRow { f: f.to_owned(), ..add(op) };
         let problems = |f| {
             let of = |kind, ops: [u64; 2]| ViolationRow {
                 proof: ops.iter().map(|op| row(*op, f)).collect(),

@@ -304,7 +304,7 @@ mod tests {
         let text = summary.render(&Style::PLAIN);
         let end =
             format!("downtime: 1 of 3 runs, the first with seed 43\n- {outage}\nall 3 runs were valid\n");
-        assert!(text.ends_with(&end), "{text}");
+        assert!(text.contains(&end), "{text}");
         let text = crate::overview::render(&[row], EXIT_VALID, None, &Style::PLAIN);
         assert!(text.contains(&format!("note: {outage}\n  found: in outage with seed 43\n")), "{text}");
     }

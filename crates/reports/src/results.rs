@@ -719,19 +719,6 @@ pub fn json_text(data: &impl Serialize) -> String {
     defuse(&json, Escape::Json) + "\n"
 }
 
-/// Writes [`json_text`] to `path` atomically.
-fn write_json(path: &Path, data: &impl Serialize) -> io::Result<()> {
-    let unfinished = path.with_extension("json.part");
-    let written = fs::File::create(&unfinished)
-        .and_then(|mut file| file.write_all(json_text(data).as_bytes()))
-        .and_then(|()| fs::rename(&unfinished, path));
-    if written.is_err() {
-        // Do not leave an incomplete file behind.
-        let _ = fs::remove_file(&unfinished);
-    }
-    written
-}
-
 impl Results {
     /// The line that keeps a reader from taking the verdict for more than it is. After a violation there is no need.
     pub fn unpromised(&self) -> Option<String> {
@@ -751,7 +738,15 @@ impl Results {
 
     /// Writes `results.json` atomically.
     pub fn write(&self, path: &Path) -> io::Result<()> {
-        write_json(path, self)
+        let unfinished = path.with_extension("json.part");
+        let written = fs::File::create(&unfinished)
+            .and_then(|mut file| file.write_all(self.to_json().as_bytes()))
+            .and_then(|()| fs::rename(&unfinished, path));
+        if written.is_err() {
+            // Do not leave an incomplete file behind.
+            let _ = fs::remove_file(&unfinished);
+        }
+        written
     }
 
     /// Reads a `results.json`, or the one in the given folder.

@@ -177,7 +177,7 @@ pub fn shortened(text: &str, limit: usize) -> String {
 }
 
 /// The width of the terminal `fd`; `None` if unknown.
-pub fn terminal_width(fd: libc::c_int) -> Option<usize> {
+fn terminal_width(fd: libc::c_int) -> Option<usize> {
     let mut size = libc::winsize { ws_row: 0, ws_col: 0, ws_xpixel: 0, ws_ypixel: 0 };
     // SAFETY: TIOCGWINSZ writes one winsize through the pointer, which outlives the call; an invalid fd only
     // causes an error.

@@ -176,7 +176,7 @@ pub fn beside_checks(results: &Results) -> Vec<String> {
 }
 
 /// The reasons for the verdict of a run that are not [findings](crate::finding).
-pub fn beside_findings(results: &Results) -> Vec<String> {
+pub(crate) fn beside_findings(results: &Results) -> Vec<String> {
     results.basis().conclude_telling(|ground| ground != Ground::Violated).why
 }
 
@@ -192,16 +192,6 @@ impl Results {
         let conclusion = self.basis().conclude();
         (self.verdict, self.exit_code, self.why) = (conclusion.verdict, conclusion.exit_code, conclusion.why);
     }
-}
-
-/// The conclusion of a run whose nodes ran and served.
-pub fn conclude(
-    checks: &[CheckRow],
-    faults: &[FaultRow],
-    bypasses: &[BypassRow],
-    failures: &[Failure],
-) -> Conclusion {
-    Basis { checks, faults, bypasses, failures, ..Basis::default() }.conclude()
 }
 
 /// Whether the check, one of `checks`, makes the run inconclusive. An optional one does so only if no other check was
@@ -236,11 +226,11 @@ fn violated(checks: &[CheckRow]) -> Vec<String> {
     reasons
 }
 
-fn missing_anomaly(check: &CheckRow) -> String {
+pub(crate) fn missing_anomaly(check: &CheckRow) -> String {
     format!("{} was expected to fail, but no violation was found", check.name)
 }
 
-fn unknown(check: &CheckRow) -> String {
+pub(crate) fn unknown(check: &CheckRow) -> String {
     let reason = check.reason.as_deref().unwrap_or("it gave no reason");
     format!("{} could not be decided: {reason}", check.name)
 }
@@ -349,6 +339,15 @@ mod tests {
             log: Vec::new(),
             ..Failure::default()
         }
+    }
+
+    fn conclude(
+        checks: &[CheckRow],
+        faults: &[FaultRow],
+        bypasses: &[BypassRow],
+        failures: &[Failure],
+    ) -> Conclusion {
+        Basis { checks, faults, bypasses, failures, ..Basis::default() }.conclude()
     }
 
     use CheckMode::{ExpectedToFail, Optional, Reported, Required};

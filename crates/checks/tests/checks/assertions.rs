@@ -89,7 +89,7 @@ fn what_could_not_be_read_keeps_a_run_from_being_valid_although_another_check_he
         let row = results(&build, None).checks.remove(0);
         let mut held = row.clone();
         (held.name, held.verdict) = ("lww".into(), Verdict::Valid);
-        reports::verdict::conclude(&[row, held], &[], &[], &[]).exit_code
+        reports::verdict::Basis { checks: &[row, held], ..Default::default() }.conclude().exit_code
     });
     assert_eq!(codes, [0, 3]);
 }

@@ -75,7 +75,7 @@ fn inline(text: &Text) -> String {
     let of_span = |span: &Span| {
         let text: String = span.pieces(&clean(&span.text)).into_iter().map(of_piece).collect();
         let text = match &span.link {
-            Some(address) => format!("<a href=\"{}\">{text}</a>", escape(address)),
+            Some(address) => format!("<a href=\"{}\">{text}</a>", shown(address)),
             None => text,
         };
         let class = match span.paint {

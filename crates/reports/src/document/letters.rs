@@ -85,7 +85,17 @@ impl Wrap {
         });
         let Some(too_far) = too_far else { return letters.len() };
         let indent = letters.len() - trim_start(letters).len();
-        match letters[..=too_far].iter().rposition(is_blank).filter(|blank| *blank > indent) {
+        // A word that has to be broken anyway begins on this line.
+        let is_kept_whole = |blank: &usize| {
+            let word = letters[blank + 1..].iter().take_while(|letter| !is_blank(letter));
+            !self.breaks_words || word.take(self.width + 1).count() <= self.width
+        };
+        match letters[..=too_far]
+            .iter()
+            .rposition(is_blank)
+            .filter(|blank| *blank > indent)
+            .filter(is_kept_whole)
+        {
             Some(blank) => blank,
             None if self.breaks_words => too_far.max(1),
             None => too_far + 1 + letters[too_far + 1..].iter().take_while(|it| !is_blank(it)).count(),
@@ -105,6 +115,14 @@ impl Wrap {
         }
         lines
     }
+}
+
+/// Breaks `text` into rows of at most `width`, for a picture, which does not wrap by itself.
+pub fn rows(text: &str, width: usize) -> Vec<String> {
+    let line = joined(&Vec::from_iter(text.chars().map(|letter| (letter, None))));
+    let rows =
+        Wrap { width, hang: 0, breaks_words: true }.lines(&line).into_iter().filter(|row| !row.is_empty());
+    rows.map(|row| coloured(&row, &Style::PLAIN)).collect()
 }
 
 /// The letters with their colours, if `style` has any.

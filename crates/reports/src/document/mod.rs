@@ -12,6 +12,7 @@ mod terminal;
 mod tests;
 mod tree;
 
+pub(crate) use letters::rows;
 pub use tree::{Doc, Text};
 
 use crate::style::Paint;

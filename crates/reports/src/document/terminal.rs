@@ -128,17 +128,18 @@ fn of_block(block: &Block, style: &Style, in_field: bool) -> Vec<String> {
         Block::Code(text) if in_field => {
             letters::lines(&read(&text.into())).flat_map(|line| hanging.lines(line)).collect()
         }
-        Block::Code(text) => indented(&style.text(text)),
+        Block::Code(text) => indented(text),
         Block::Log(lines) => {
             let quoted = |line: &String| one_line(&style.text(line.trim_end()), style.width - 4);
             lines.iter().map(|line| read(&format!("  | {}", quoted(line)).trim_end().into())).collect()
         }
-        Block::Command { purpose, command } => match read(&format!("{purpose}: {command}").into()) {
-            both if width(&both) <= style.width => vec![both],
-            _ => {
-                [wrapped(prose, read(&format!("{purpose}:").into())), indented(&style.text(command))].concat()
+        Block::Command { purpose, command } => {
+            let (purpose, beside) = (joined(&read(&format!("{purpose}:").into())), read(&command.into()));
+            match width(&purpose) + 1 + width(&beside) <= style.width && !command.contains('\n') {
+                true => vec![[purpose, beside].join(&BLANK)],
+                false => [wrapped(prose, purpose), indented(command)].concat(),
             }
-        },
+        }
         Block::Table(table) => return grid::draw(table, style),
         Block::Field(_, body) => return of_block(body, style, in_field),
         Block::Choice { .. } | Block::IfShortened(_) => Vec::new(),

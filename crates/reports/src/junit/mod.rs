@@ -14,7 +14,7 @@ use self::file::{Case, Outcome, Suite};
 use super::finding::Finding;
 use super::results::{CheckRow, Results, ViolationRow};
 use super::run_period::{self, RunPeriod};
-use super::verdict::{EXIT_BROKEN, beside_checks, is_open};
+use super::verdict::{EXIT_BROKEN, beside_checks, is_open, missing_anomaly, unknown};
 use super::{finding_text, problems, violations};
 use checks::{CheckMode, Verdict};
 
@@ -86,8 +86,7 @@ fn check_cases(results: &Results, check: &CheckRow) -> Vec<Case> {
     let whole = |outcome| vec![Case { name: check.name.clone(), took: Duration::ZERO, outcome }];
     match (check.mode, check.verdict) {
         (_, Verdict::Unknown) => {
-            let reason = check.reason.as_deref().unwrap_or("it gave no reason");
-            let why = format!("{} could not be decided: {reason}", check.name);
+            let why = unknown(check);
             // A missing measurement must not fail the build.
             let counts = is_open(check, &results.checks);
             whole(if counts { Outcome::Error(INCONCLUSIVE.to_owned(), why) } else { Outcome::Skipped(why) })
@@ -119,7 +118,7 @@ fn check_cases(results: &Results, check: &CheckRow) -> Vec<Case> {
             whole(passed(results))
         }
         (CheckMode::ExpectedToFail, Verdict::Valid) => {
-            let message = format!("{} was expected to fail, but no violation was found", check.name);
+            let message = missing_anomaly(check);
             whole(Outcome::Failed("no-anomaly".to_owned(), message.clone(), message))
         }
         (CheckMode::Reported | CheckMode::ExpectedToFail, _) => whole(Outcome::Passed),

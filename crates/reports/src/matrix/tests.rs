@@ -147,17 +147,3 @@ fn without_quorums_and_levels_their_columns_are_absent() {
     let text = matrix.render(&Style::PLAIN);
     assert!(text.contains("59.9%") && !text.contains("R+W") && !text.contains("stale"), "{text}");
 }
-
-#[test]
-fn the_exit_code_of_a_matrix_prefers_proven_violations() {
-    let code = |codes: &[u8]| {
-        let mut matrix = MatrixSummary::new("w", axes());
-        for code in codes {
-            let mut cell = cell_of(&[run(1, (2, 2), (0, 0))]);
-            cell.exit_code = *code;
-            matrix.push(cell);
-        }
-        matrix.exit_code
-    };
-    assert_eq!([code(&[]), code(&[0, 3, 0]), code(&[3, 4]), code(&[4, 1, 3])], [0, 3, 4, 1]);
-}

@@ -1,6 +1,7 @@
 //! The pieces of HTML and SVG that the pictures of the page share.
 
 pub(super) use crate::document::html::{escape, shown};
+pub(super) use crate::document::rows;
 use crate::problems::{Found, Problem};
 use crate::results::ViolationRow;
 
@@ -31,22 +32,6 @@ pub(super) fn arrowhead((x1, y1): (f64, f64), (x2, y2): (f64, f64)) -> String {
         format!("{:.1},{:.1}", x2 - LENGTH * (angle + side).cos(), y2 - LENGTH * (angle + side).sin())
     };
     format!("<polygon points=\"{x2:.1},{y2:.1} {} {}\"/>", corner(0.4), corner(-0.4))
-}
-
-/// Breaks a text into rows of at most `letters` characters, as SVG does not: between words, unless a word is longer.
-pub(super) fn rows(text: &str, letters: usize) -> Vec<String> {
-    let mut rows: Vec<String> = Vec::new();
-    for word in text.split_whitespace() {
-        for piece in word.chars().collect::<Vec<_>>().chunks(letters.max(1)) {
-            match rows.last_mut() {
-                Some(row) if row.chars().count() + piece.len() < letters => {
-                    row.extend([' '].iter().chain(piece))
-                }
-                _ => rows.push(piece.iter().collect()),
-            }
-        }
-    }
-    rows
 }
 
 pub(super) fn figure(Drawing { wide, narrow }: &Drawing, caption: &str) -> String {

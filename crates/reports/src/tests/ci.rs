@@ -118,8 +118,8 @@ fn undecided_checks_are_errors_and_not_failures() {
     "#);
     insta::assert_snapshot!(github::annotations(&results), @r#"
     ::error file=workloads/outage.toml,title=outage%3A the run could not be judged (seed 42)::the fault "kill B" at 3.0 s did not take effect
-    ::error file=workloads/outage.toml,title=outage%3A lww (seed 42)::could not be decided: no write was acknowledged
-    ::error file=workloads/outage.toml,title=outage%3A linearizability (seed 42)::was expected to fail, but no violation was found
+    ::error file=workloads/outage.toml,title=outage%3A unknown (seed 42)::linearizability was expected to fail, but no violation was found
+    ::error file=workloads/outage.toml,title=outage%3A unknown (seed 42)::lww could not be decided: no write was acknowledged
     "#);
 }
 
@@ -164,6 +164,7 @@ fn hostile_text_is_escaped_in_junit() {
     let file = document.descendants().find(|node| node.attribute("name") == Some("file")).unwrap();
     assert!(file.attribute("value").unwrap().contains("<&>\"']]>   "), "nothing else is lost");
 
+    results.why = results.basis().conclude().why;
     let annotations = github::annotations(&results);
     assert!(annotations.lines().all(|line| line.starts_with("::error file=")), "{annotations}");
     // All findings now have the same cause.

@@ -228,7 +228,7 @@ impl Summary {
                 "faults",
                 paragraph(if faults.is_empty() { "none".to_owned() } else { faults.join(", ") }),
             )
-            + field("open", paragraphs(self.open()))
+            + field("untested", paragraphs(self.open()))
             + field("triggers", paragraph(moments.join(", ")))
             + field("coverage", paragraphs(coverage(covered)))
             + field("states", states)

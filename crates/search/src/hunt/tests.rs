@@ -223,7 +223,7 @@ fn a_kind_that_has_tested_no_node_with_data_stays_open() {
     let mut summary = Summary { tried: run(0), ..Summary::default() };
     assert_eq!(summary.exit_code(), 3);
     assert!(
-        summary.document().markdown().contains("**Open:** no \\`pause"),
+        summary.document().markdown().contains("**Untested:** no \\`pause"),
         "{}",
         summary.document().markdown()
     );

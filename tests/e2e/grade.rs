@@ -152,10 +152,9 @@ fn grades_are_correct_even_if_the_grading_is_killed_or_split() {
         feedback("cat")
     );
     assert!(feedback("bob").contains("The operations that prove it"), "{}", feedback("bob"));
-    assert!(
-        table.contains("does not run: 2 of 5") && table.contains("short: convergence: 1 of 3"),
-        "{table}"
-    );
+    for row in [["does not run", "2 of 5"], ["short: convergence", "1 of 3"]] {
+        assert!(table.lines().any(|line| row.iter().all(|cell| line.contains(cell))), "{table}");
+    }
     runs_as_the_feedback_says(&lab, "bob", &feedback("bob"));
 
     killed_and_resumed(&lab);

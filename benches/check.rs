@@ -215,6 +215,19 @@ fn recorded() {
     }
 }
 
+#[derive(serde::Deserialize)]
+#[expect(dead_code, reason = "only the time to fill it matters")]
+struct Event<'a> {
+    index: u64,
+    time: u64,
+    process: u64,
+    r#type: &'a str,
+    f: &'a str,
+    key: &'a str,
+    value: &'a serde_json::value::RawValue,
+    node: &'a str,
+}
+
 fn reading() {
     println!("\nreading history.jsonl (from memory)");
     let calls = generate(&GeneratorConfig { keys: 8, ..GeneratorConfig::register(500_000, 10, 7) });
@@ -223,14 +236,16 @@ fn reading() {
     let same = read().unwrap_or_else(|why| panic!("{why}"));
     assert_eq!(same.calls.len(), calls.calls.len());
     let took = median(|| drop(read()), 5);
-    let lines = median(|| assert_eq!(memchr::memchr_iter(b'\n', text.as_bytes()).count(), events), 5);
+    // The library only takes the lines apart. It neither converts values nor pairs events.
+    let parsed = || text.lines().filter(|line| serde_json::from_str::<Event>(line).is_ok()).count();
+    let library = median(|| assert_eq!(parsed(), events), 5);
     println!(
-        "{} events, {} MB: {:.0} MB/s, {:.2} M events/s; counting lines alone takes {:.3} of that",
+        "{} events, {} MB: {:.0} MB/s, {:.2} M events/s; serde_json takes {:.2} times as long only to parse them",
         events,
         text.len() / 1_000_000,
         text.len() as f64 / took.as_secs_f64() / 1e6,
         events as f64 / took.as_secs_f64() / 1e6,
-        lines.as_secs_f64() / took.as_secs_f64()
+        library.as_secs_f64() / took.as_secs_f64()
     );
 }
 

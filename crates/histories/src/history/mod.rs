@@ -34,7 +34,7 @@ pub mod spelling;
 pub mod starved;
 pub mod suspended;
 pub(crate) mod syntax;
-pub mod table;
+mod table;
 pub mod transactions;
 
 pub use event::{Number, Value, Version};

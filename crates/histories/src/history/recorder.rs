@@ -25,13 +25,16 @@ use super::nemesis::Event;
 pub use super::oversized::Deliverer;
 use super::oversized::{MAX_EVENT, Oversized};
 use super::printed::{FORBIDDEN, ForbiddenLine};
+use super::reader::ReadError;
 use super::table::Table;
-use super::{Claim, Entry, Held, Number, Outcome, Value, Version};
+use super::{Claim, Entry, Held, History, Number, Outcome, Value, Version};
 
 /// A larger line buffer is freed after use; lines with snapshots may have megabytes.
 const KEPT_CAPACITY_BYTES: usize = 1 << 20;
 /// Deferred lines are written at the latest when they have this many bytes.
 const MAX_DEFERRED_BYTES: usize = 1 << 16;
+/// The pause between two reads of [`Recorder::keep_table_filled`].
+const FILL_PAUSE: Duration = Duration::from_millis(100);
 
 /// A request. Both events of an operation contain it.
 #[derive(Clone, Copy, Debug)]
@@ -118,7 +121,7 @@ pub struct Recorder {
     failed: AtomicBool,
     log: Mutex<Log>,
     /// `None` once it has been taken.
-    pub(super) table: Mutex<Option<Table>>,
+    table: Mutex<Option<Table>>,
     pub oversized: Oversized,
 }
 
@@ -411,6 +414,44 @@ impl Recorder {
         }
         log.file.sync_data()?;
         Ok(log.written)
+    }
+
+    /// Has a thread fill the table for as long as the recorder lives and the table has not been taken. Without it, the table is filled
+    /// when it is asked for.
+    pub fn keep_table_filled(self: &Arc<Self>) {
+        let recorder = Arc::downgrade(self);
+        let fill = |it: Arc<Self>| it.lock_table().as_mut()?.fill(&it.path, it.written().bytes).ok();
+        let _ = std::thread::Builder::new().name("table".into()).spawn(move || {
+            while recorder.upgrade().and_then(fill).is_some() {
+                std::thread::sleep(FILL_PAUSE);
+            }
+        });
+    }
+
+    /// A copy of all that has been recorded, without the operations before row `first`.
+    ///
+    /// # Errors
+    /// The file has been damaged.
+    pub fn history_from(&self, first: usize) -> Result<History, ReadError> {
+        self.flush();
+        let mut table = self.lock_table();
+        let table = table.get_or_insert_default();
+        table.fill(&self.path, self.written().bytes).map(|()| table.copy(first))
+    }
+
+    /// The table itself, with the [writes that nodes sent each other](super::sent) beside the file.
+    ///
+    /// # Errors
+    /// The file has been damaged.
+    pub fn take_history(&self) -> Result<History, ReadError> {
+        self.flush();
+        let table = self.lock_table().take().unwrap_or_default();
+        table.finish(&self.path, self.written().bytes)
+    }
+
+    fn lock_table(&self) -> MutexGuard<'_, Option<Table>> {
+        // A panic while it is filled leaves it empty.
+        self.table.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     fn event(&self, at_once: bool, body: impl FnOnce(&mut Vec<u8>)) -> u64 {

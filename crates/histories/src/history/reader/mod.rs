@@ -144,6 +144,7 @@ impl Reader {
     /// A copy of what has been read: the operations from row `first` on, the deliveries since then, and all else.
     pub(super) fn copy(&mut self, first: usize) -> History {
         let whole = &mut self.history;
+        // They are set aside, so that only a part of them is cloned.
         let (ops, deliveries) = (std::mem::take(&mut whole.ops), std::mem::take(&mut whole.deliveries));
         let since = ops.get(first).filter(|_| first > 0).map_or(0, |op| op.index);
         let later = deliveries[deliveries.partition_point(|it| it.index < since)..].to_vec();

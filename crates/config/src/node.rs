@@ -76,6 +76,33 @@ pub enum Val {
 }
 
 impl Val {
+    /// A string, a number or a boolean as text.
+    pub fn scalar(&self) -> Option<String> {
+        match self {
+            Val::Text(text) => Some(text.clone()),
+            Val::Int(int) => Some(int.to_string()),
+            Val::Float(float) => Some(float.to_string()),
+            Val::Bool(yes) => Some(yes.to_string()),
+            _ => None,
+        }
+    }
+
+    pub fn is_word(&self, word: &str) -> bool {
+        matches!(self, Val::Text(text) if text == word)
+    }
+
+    pub fn is_text(&self) -> bool {
+        matches!(self, Val::Text(_))
+    }
+
+    pub fn is_list(&self) -> bool {
+        matches!(self, Val::List(_))
+    }
+
+    pub fn is_table(&self) -> bool {
+        matches!(self, Val::Table(_))
+    }
+
     /// The type with its article, for messages such as "expected a number, found a string".
     pub fn describe(&self) -> &'static str {
         match self {

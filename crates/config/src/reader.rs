@@ -1,7 +1,9 @@
 //! Typed access to a document's tables, collecting mistakes.
 
-use std::cell::RefCell;
+use std::cell::{Cell, RefCell};
+use std::fmt::Display;
 use std::ops::RangeInclusive;
+use std::path::Path;
 use std::time::Duration;
 
 use serde_json::{Value as Json, json};
@@ -14,17 +16,25 @@ use super::{Entry, Node, Origin, Problem, Problems, Source, Table, Val, did_you_
 pub struct Sink<'a> {
     /// The document.
     pub source: &'a Source,
+    /// The folder to which paths in the document are relative.
+    pub folder: &'a Path,
     problems: RefCell<Vec<Problem>>,
+    count: Cell<usize>,
 }
 
 impl<'a> Sink<'a> {
     /// An empty collection.
     pub fn new(source: &'a Source) -> Self {
-        Sink { source, problems: RefCell::default() }
+        Self::in_folder(source, Path::new("."))
+    }
+
+    pub fn in_folder(source: &'a Source, folder: &'a Path) -> Self {
+        Sink { source, folder, problems: RefCell::default(), count: Cell::default() }
     }
 
     /// Adds a mistake, unless it was added before.
     pub fn push(&self, problem: Problem) {
+        self.count.update(|count| count + 1);
         let mut problems = self.problems.borrow_mut();
         // Only the first are shown, and comparing all of a huge file with each other would take minutes.
         if !problems.iter().take(1_000).any(|known| *known == problem) {
@@ -43,9 +53,15 @@ impl<'a> Sink<'a> {
         self.push(Problem { help, ..Problem::at(at.clone(), title, label) });
     }
 
-    /// The number of mistakes so far.
+    /// How often a mistake was reported so far.
     pub fn count(&self) -> usize {
-        self.problems.borrow().len()
+        self.count.get()
+    }
+
+    /// The result of `decode`, unless that reports a mistake.
+    pub fn unless_wrong<T>(&self, decode: impl FnOnce() -> Option<T>) -> Option<T> {
+        let before = self.count();
+        decode().filter(|_| self.count() == before)
     }
 
     /// What was decoded, or all mistakes in the order of the text.
@@ -76,10 +92,11 @@ pub struct Key {
     pub schema: fn() -> Json,
     /// The value of an absent key, as after `--set`; empty: none. See [`Table::fill`].
     pub default: &'static str,
+    pub is_required: bool,
 }
 
 pub const fn key(name: &'static str, about: &'static str, schema: fn() -> Json) -> Key {
-    Key { name, about, schema, default: "" }
+    Key { name, about, schema, default: "", is_required: false }
 }
 
 impl AsRef<str> for Key {
@@ -97,18 +114,23 @@ impl Key {
 
 impl Table {
     /// Adds the defaults of those of `keys` that are absent.
-    pub fn fill(&mut self, keys: &[Key]) {
-        let at = Origin::file(0..0);
-        for key in keys.iter().filter(|key| !key.default.is_empty()) {
-            if self.get(key.name).is_none() {
-                let node = Node { val: parse_value(key.default, &at), at: at.clone() };
-                self.entries.push(Entry { key: key.name.to_owned(), key_at: at.clone(), node });
-            }
+    pub fn fill<'k>(&mut self, keys: impl IntoIterator<Item = &'k Key>) {
+        for key in keys.into_iter().filter(|key| !key.default.is_empty()) {
+            self.or_insert(key.name, key.default);
+        }
+    }
+
+    /// Adds `key` if it is absent, with `value` as `--set` would take it.
+    pub fn or_insert(&mut self, key: &str, value: &str) {
+        if self.get(key).is_none() {
+            let at = Origin::file(0..0);
+            let node = Node { val: parse_value(value, &at), at: at.clone() };
+            self.entries.push(Entry { key: key.to_owned(), key_at: at, node });
         }
     }
 }
 
-/// The JSON Schema of a table with `keys`, of which `required` are mandatory.
+/// The JSON Schema of a table with `keys`, of which also `required` are mandatory.
 pub fn table_schema(keys: &[Key], required: &[&str]) -> Json {
     let properties: serde_json::Map<String, Json> = keys
         .iter()
@@ -121,14 +143,16 @@ pub fn table_schema(keys: &[Key], required: &[&str]) -> Json {
             (key.name.to_owned(), schema)
         })
         .collect();
+    let own = keys.iter().filter(|key| key.is_required).map(|key| key.name);
+    let required: Vec<&str> = required.iter().copied().chain(own).collect();
     json!({ "type": "object", "additionalProperties": false, "required": required, "properties": properties })
 }
 
 /// The JSON Schema (draft 2020-12) of a whole document, for editors.
-pub fn document_schema(title: &str, about: &str, keys: &[Key], required: &[&str]) -> Json {
+pub fn document_schema(title: &str, about: &str, keys: &[Key]) -> Json {
     const DRAFT: &str = "https://json-schema.org/draft/2020-12/schema";
     let mut document = json!({ "$schema": DRAFT, "title": title, "description": about });
-    if let (Json::Object(document), Json::Object(rest)) = (&mut document, table_schema(keys, required)) {
+    if let (Json::Object(document), Json::Object(rest)) = (&mut document, table_schema(keys, &[])) {
         document.extend(rest);
     }
     document
@@ -203,6 +227,13 @@ impl<'a> Section<'a> {
         shown.map(|entry| (entry, Field::of(&self.path, entry, self.sink)))
     }
 
+    /// Reports the key `key` as [`Field::fail`] does, if the table has it.
+    pub fn reject(&self, key: &str, title: impl Display, label: impl Into<String>) {
+        if let Some(field) = self.field(key) {
+            field.fail(title, label);
+        }
+    }
+
     /// Reports a mistake in the table as a whole.
     pub fn fail(&self, title: impl Into<String>, label: impl Into<String>, help: Option<String>) {
         self.sink.fail(self.at, title, label, help);
@@ -232,18 +263,18 @@ impl<'a> Field<'a> {
     }
 
     /// Reports a wrong value: `title` continues a sentence that begins with the path, `label` says what was expected.
-    pub fn fail(&self, title: impl std::fmt::Display, label: impl Into<String>) {
+    pub fn fail(&self, title: impl Display, label: impl Into<String>) {
         self.fail_help(title, label, None);
     }
 
     /// As [`Field::fail`], for a mistake that leaves no value: returns `None`.
-    pub fn refuse<T>(&self, title: impl std::fmt::Display, label: impl Into<String>) -> Option<T> {
+    pub fn refuse<T>(&self, title: impl Display, label: impl Into<String>) -> Option<T> {
         self.fail(title, label);
         None
     }
 
     /// As [`Field::fail`], with a suggestion.
-    pub fn fail_help(&self, title: impl std::fmt::Display, label: impl Into<String>, help: Option<String>) {
+    pub fn fail_help(&self, title: impl Display, label: impl Into<String>, help: Option<String>) {
         self.sink.fail(&self.node.at, format!("`{}` {title}", self.path), label, help);
     }
 
@@ -274,6 +305,11 @@ impl<'a> Field<'a> {
             Val::Text(text) => Some(text),
             _ => self.wrong_type("a string"),
         }
+    }
+
+    /// A string, a number or a boolean as text.
+    pub fn scalar(&self) -> Option<String> {
+        self.node.val.scalar().or_else(|| self.wrong_type("a string or a number"))
     }
 
     /// A boolean.
@@ -348,17 +384,20 @@ impl<'a> Field<'a> {
         }
     }
 
-    /// One of `words`.
-    pub fn word(&self, words: &[&'static str]) -> Option<&'static str> {
+    /// The one of `all` that displays as this word.
+    pub fn word<T: Display + Clone>(&self, all: &[T]) -> Option<T> {
+        let words: Vec<String> = all.iter().map(T::to_string).collect();
         let Val::Text(text) = &self.node.val else {
-            return self.wrong_type(&format!("one of {}", list(words, "or")));
+            return self.wrong_type(&format!("one of {}", list(&words, "or")));
         };
-        let found = words.iter().copied().find(|word| word == text);
-        if found.is_none() {
-            let label = did_you_mean(text, words.iter().copied(), &format!("expected {}", list(words, "or")));
-            self.fail(format!("is {text:?}"), label);
-        }
-        found
+        let found = words.iter().position(|word| word == text);
+        found.map(|index| all[index].clone()).or_else(|| {
+            let expected = format!("expected {}", list(&words, "or"));
+            self.refuse(
+                format!("is {text:?}"),
+                did_you_mean(text, words.iter().map(String::as_str), &expected),
+            )
+        })
     }
 
     /// The items of a list; `of` names them in the message.
@@ -366,6 +405,47 @@ impl<'a> Field<'a> {
         let Val::List(items) = &self.node.val else { return self.wrong_type(&format!("a list of {of}")) };
         let item = |(index, node)| Field { path: format!("{}.{index}", self.path), node, sink: self.sink };
         Some(items.iter().enumerate().map(item).collect())
+    }
+
+    /// Decodes each item of a list, also those after a wrong one; `of` names them in the message.
+    pub fn each<T>(&self, of: &str, decode: impl FnMut(&Field<'a>) -> Option<T>) -> Option<Vec<T>> {
+        self.items(of)?.iter().map(decode).collect::<Vec<_>>().into_iter().collect()
+    }
+
+    /// As [`Field::each`], for an array of tables such as `[[group]]`.
+    pub fn each_table<T>(&self, decode: impl FnMut(&Field<'a>) -> Option<T>) -> Option<Vec<T>> {
+        if !self.node.val.is_list() {
+            return self.wrong_type(&format!("[[{}]]: a table in double brackets", self.path));
+        }
+        self.each("tables", decode)
+    }
+
+    /// As [`Field::each`], for the keys of a table; `expected` is for the message.
+    pub fn each_entry<T, All: FromIterator<(String, T)>>(
+        &self,
+        expected: &str,
+        mut decode: impl FnMut(&'a Entry, &Field<'a>) -> Option<T>,
+    ) -> Option<All> {
+        let entries = self.entries(expected)?.into_iter();
+        let decoded = entries.map(|(entry, field)| Some((entry.key.clone(), decode(entry, &field)?)));
+        decoded.collect::<Vec<_>>().into_iter().collect()
+    }
+
+    /// Reports the key of `entry` of this table as wrong, and returns `None`.
+    pub fn refuse_key<T>(
+        &self,
+        entry: &Entry,
+        title: impl Into<String>,
+        label: impl Into<String>,
+    ) -> Option<T> {
+        self.sink.fail(&entry.key_at, title, label, None);
+        None
+    }
+
+    /// The value of `key`, if this is a table that has it.
+    pub fn get(&self, key: &str) -> Option<Field<'a>> {
+        let Val::Table(table) = &self.node.val else { return None };
+        Some(Field::of(&self.path, table.get(key)?, self.sink))
     }
 
     /// Every key of a table with its field; `expected` is for the message.

@@ -2,6 +2,11 @@
 
 use std::time::Duration;
 
+pub const MS: Duration = Duration::from_millis(1);
+pub const SECOND: Duration = Duration::from_secs(1);
+pub const HOUR: Duration = Duration::from_hours(1);
+pub const DAY: Duration = Duration::from_hours(24);
+
 /// Parses a duration: `200ms`, `3s`, `3 sec`, `1m 30s`. Units are ns, us, ms, s, m, h and d, and their long forms.
 pub fn duration(text: &str) -> Result<Duration, String> {
     const EXAMPLE: &str = "expected a duration such as \"200ms\" or \"3s\"";

@@ -1,14 +1,13 @@
 //! Parses a rubric, and reports all errors with their positions.
 
-use std::collections::BTreeMap;
-use std::path::{Component, Path, PathBuf};
+use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use super::rubric::{CheckPoints, ComposeRules, Credit, DIR, Rubric, RubricItem, SubmissionRules};
+use super::rubric::{ComposeRules, Rubric, RubricItem, SubmissionRules};
 use clients::client::Protocol;
 use cluster::sandbox::Limits;
-use config::units::{show_duration, size};
-use config::{self, Field, Problems, Section, Sink, Source, Table, Val, built_in, did_you_mean, list};
+use config::units::show_duration;
+use config::{Field, Keys, Problems, Section, Sink, Source, Table, Val, built_in, did_you_mean, list};
 use histories::history::checker::Checker;
 use workload::{Overrides, Workload, title};
 
@@ -17,9 +16,8 @@ mod keys;
 mod references;
 
 pub use keys::schema;
-use keys::{ALTERNATIVE, ITEM, MAX_POINTS, MAX_REPEATS, SUBMISSION, TOP};
+use keys::{EXAMPLE_OF_NODE, ItemKeys, RubricKeys, StartKeys, SubmissionKeys, required_file};
 
-const DAY: Duration = Duration::from_secs(86_400);
 /// Default limits of a node, if neither rubric nor workload sets them, so that one submission cannot starve the others.
 /// Many nodes start a thread per message, and these block during a partition.
 const USUAL_LIMITS: [(&str, &str); 3] = [("memory", "4GiB"), ("processes", "1000"), ("disk", "1GiB")];
@@ -52,46 +50,31 @@ pub fn read_with_text(path: &Path) -> Result<(Rubric, Option<String>), Problems>
 fn decode((source, table): (Source, Table), path: &Path) -> Result<Rubric, Problems> {
     let sink = Sink::new(&source);
     let at = config::Origin::file(0..0);
-    let rubric = rubric(&Section::open("", &table, &at, TOP, &sink), path);
+    let rubric = rubric(&Section::open("", &table, &at, RubricKeys::keys(), &sink), path);
     sink.finish(rubric)
 }
 
 fn rubric(top: &Section<'_>, path: &Path) -> Option<Rubric> {
-    let name = top.required("name", "name = \"Lab 2\"").and_then(|field| named(&field));
-    let about = text_of(top, "about");
-    let seed = top.field("seed").map_or(Some(1), |field| field.whole(0..=i64::MAX as u64));
-    let repeats = top.field("repeats").map_or(Some(1), |field| field.whole(1..=MAX_REPEATS));
-    let timeout = top.field("timeout").map_or(Some(Duration::from_secs(300)), |field| time_limit(&field));
-    let submission = top
-        .required("submission", "[submission]")
-        .and_then(|field| submission(&field.section("[submission]", SUBMISSION)?));
-    let items = top.required("item", "[[item]]").and_then(|field| field.items("tables"));
-    let fallback = (repeats.unwrap_or(1), timeout.unwrap_or_default());
-    let items = items.map(|items| {
-        let item =
-            |field: &Field<'_>| item(&field.section("[[item]]", ITEM)?, path, fallback, submission.as_ref());
-        items.iter().map(|field| (field.clone(), item(field))).collect::<Vec<_>>()
+    let keys = RubricKeys::read_leniently(top);
+    let submission = top.required("submission", "[submission]").and_then(|field| submission(&field));
+    let fallback = keys.as_ref().map_or((1, Duration::MAX), |keys| (keys.repeats, keys.timeout));
+    let items = top.required("item", "[[item]]")?.each("tables", |field| {
+        Some((field.clone(), item(&ItemKeys::open(field)?, path, fallback, submission.as_ref())?))
     });
     let mut found: Vec<RubricItem> = Vec::new();
     for (field, item) in items? {
-        let item = item?;
         // Their runs would share folders.
         if found.iter().any(|other| title::file_name(&other.name) == title::file_name(&item.name)) {
             return field.refuse(format!("is a second item `{}`", item.name), "expected a `name` of its own");
         }
         found.push(item);
     }
-    let mut rubric = Rubric {
-        name: name?,
-        about,
-        seed: seed?,
-        submission: submission?,
-        items: found,
-        references: Vec::new(),
-    };
+    let RubricKeys { name, about, seed, .. } = keys?;
+    let mut rubric =
+        Rubric { name, about, seed, submission: submission?, items: found, references: Vec::new() };
     let is_unused = |name: &&String| !rubric.items.iter().any(|item| item.programs.contains(name));
     if let Some(name) = rubric.submission.programs.keys().find(is_unused) {
-        let field = top.field("submission")?.section("[submission]", SUBMISSION)?.field("programs")?;
+        let field = top.field("submission")?.get("programs")?;
         field.fail(
             format!("names `{name}`, which nothing would start"),
             "expected a variable in the [vars] of a workload",
@@ -108,57 +91,39 @@ fn rubric(top: &Section<'_>, path: &Path) -> Option<Rubric> {
     Some(rubric)
 }
 
-fn text_of(section: &Section<'_>, key: &str) -> String {
-    section.field(key).and_then(|field| field.text()).unwrap_or_default().to_owned()
-}
-
-fn time_limit(field: &Field<'_>) -> Option<Duration> {
-    field.duration(Duration::from_secs(1)..=DAY)
-}
-
-fn named(field: &Field<'_>) -> Option<String> {
-    let text = field.text()?;
-    if !title::is_title(text) {
-        return field.refuse(format!("is {text:?}"), title::EXPECTED);
+fn submission(field: &Field<'_>) -> Option<SubmissionRules> {
+    let section = &SubmissionKeys::open(field)?;
+    let (keys, start) = (SubmissionKeys::read(section), StartKeys::read(section));
+    let SubmissionKeys { images, build_timeout, build_network, env, limits, max_size } = keys?;
+    let compose = compose(section, images)?;
+    if compose.is_none() {
+        section.required("node", EXAMPLE_OF_NODE)?;
     }
-    Some(text.to_owned())
-}
-
-fn submission(section: &Section<'_>) -> Option<SubmissionRules> {
-    let compose = compose(section)?;
-    let node = if compose.is_some() { String::new() } else { node(section)? };
-    let (programs, requires, build) = (programs(section)?, requires(section)?, build(section)?);
-    let usual = Duration::from_secs(if compose.is_some() { 600 } else { 60 });
-    let build_timeout = section.field("build-timeout").map_or(Some(usual), |field| time_limit(&field))?;
-    let build_network = section.field("build-network").map_or(Some(false), |field| field.truth())?;
-    let env = section.field("env").map_or(Some(BTreeMap::new()), |field| texts(&field))?;
+    let StartKeys { node, programs, requires, build } = start?;
     env.iter()
         .filter(|(_, value)| !secrets::is_setting(value))
         .for_each(|(name, value)| secrets::learn(name, value));
-    let limits = section.field("limits").map_or(Some(Vec::new()), |field| assignments(&field))?;
-    let limits = limits.into_iter().map(|limit| format!("cluster.limits.{limit}")).collect();
-    let max_size = section.field("max-size").map_or(Some(50 << 20), |field| field.unit(size, "50MiB"))?;
     let rules = SubmissionRules {
-        node,
+        node: node.unwrap_or_default(),
         programs,
         alternatives: Vec::new(),
-        compose,
         requires,
         build,
-        build_timeout,
+        build_timeout: build_timeout.unwrap_or(Duration::from_secs(if compose.is_some() { 600 } else { 60 })),
+        compose,
         build_network,
         env,
-        limits,
+        limits: limits.into_iter().map(|limit| format!("cluster.limits.{limit}")).collect(),
         max_size,
     };
     let Some(field) = section.field("alternative") else { return Some(rules) };
-    let read: Vec<_> = field.items("tables")?.iter().map(|field| alternative(field, &rules)).collect();
-    Some(SubmissionRules { alternatives: read.into_iter().collect::<Option<_>>()?, ..rules })
+    Some(SubmissionRules { alternatives: field.each("tables", |field| alternative(field, &rules))?, ..rules })
 }
 
 fn alternative(field: &Field<'_>, first: &SubmissionRules) -> Option<SubmissionRules> {
-    let section = &field.section("[[submission.alternative]]", ALTERNATIVE)?;
-    let (programs, requires, build) = (programs(section)?, requires(section)?, build(section)?);
+    let section = &StartKeys::open(field)?;
+    let StartKeys { node, programs, requires, build } = StartKeys::read(section)?;
+    section.required("node", EXAMPLE_OF_NODE);
     if requires.is_empty() || first.requires.iter().all(|file| requires.contains(file)) {
         let label = "expected `requires` here, and a file in that of [submission] which is not required here";
         field.fail("cannot be told from [submission] by its files", label);
@@ -166,114 +131,41 @@ fn alternative(field: &Field<'_>, first: &SubmissionRules) -> Option<SubmissionR
     if !programs.keys().eq(first.programs.keys()) {
         field.fail("has other `programs` than [submission]", "expected a command for each of the same names");
     }
-    Some(SubmissionRules { node: node(section)?, programs, requires, build, ..first.clone() })
-}
-
-fn programs(section: &Section<'_>) -> Option<BTreeMap<String, String>> {
-    let Some(field) = section.field("programs") else { return Some(BTreeMap::new()) };
-    let program = |(entry, value): &(&config::Entry, Field<'_>)| {
-        if entry.key == "node" {
-            value.fail("is no further program", "expected `node` beside `programs`");
-        }
-        Some((entry.key.clone(), own_command(value)?))
-    };
-    field.entries("a table of commands")?.iter().map(program).collect()
-}
-
-fn requires(section: &Section<'_>) -> Option<Vec<String>> {
-    let Some(field) = section.field("requires") else { return Some(Vec::new()) };
-    let read: Vec<_> = field.items("file names")?.iter().map(required_file).collect();
-    read.into_iter().collect()
-}
-
-/// `Some(None)`: there is no build.
-fn build(section: &Section<'_>) -> Option<Option<String>> {
-    section.field("build").map_or(Some(None), |field| command(&field).map(Some))
-}
-
-fn node(section: &Section<'_>) -> Option<String> {
-    own_command(&section.required("node", "node = \"python3 {{ dir }}/node.py\"")?)
-}
-
-fn own_command(node: &Field<'_>) -> Option<String> {
-    let text = node.text()?;
-    if !text.contains(DIR) {
-        return node.refuse(
-            format!("is {text:?}"),
-            format!("expected a command with {DIR}, the submission's folder"),
-        );
-    }
-    Some(text.to_owned())
+    Some(SubmissionRules { node: node?, programs, requires, build, ..first.clone() })
 }
 
 /// `Some(None)`: the rubric does not ask for a Compose file.
-fn compose(section: &Section<'_>) -> Option<Option<ComposeRules>> {
+fn compose(section: &Section<'_>, images: Vec<String>) -> Option<Option<ComposeRules>> {
     let Some(field) = section.field("compose").filter(|field| !matches!(field.node.val, Val::Bool(false)))
     else {
-        section
-            .field("images")
-            .iter()
-            .for_each(|images| images.fail("is for Compose files", "expected compose = true"));
+        section.reject("images", "is for Compose files", "expected compose = true");
         return Some(None);
     };
-    ["node", "programs", "alternative"]
-        .into_iter()
-        .filter_map(|key| section.field(key))
-        .for_each(|node| node.fail("cannot be combined with `compose`", "expected one of them"));
-    let file = if let Val::Bool(_) = field.node.val { None } else { Some(required_file(&field)?) };
-    let images =
-        section.field("images").map_or(Some(Vec::new()), |images| images.items("names of images"))?;
-    let images = images.iter().map(|image| image.text().map(str::to_owned)).collect::<Option<_>>()?;
-    Some(Some(ComposeRules { file, images }))
-}
-
-fn required_file(field: &Field<'_>) -> Option<String> {
-    let text = field.text()?;
-    let inside = |part: Component<'_>| matches!(part, Component::Normal(_) | Component::CurDir);
-    if text.is_empty() || !Path::new(text).components().all(inside) {
-        return field.refuse(format!("is {text:?}"), "expected a path within the submission's folder");
+    for key in ["node", "programs", "alternative"] {
+        section.reject(key, "cannot be combined with `compose`", "expected one of them");
     }
-    Some(text.to_owned())
-}
-
-fn command(field: &Field<'_>) -> Option<String> {
-    let text = field.text()?;
-    if !shell_words::split(text).is_ok_and(|words| !words.is_empty()) {
-        return field.refuse(format!("is {text:?}"), "expected a command, as in \"make\"");
-    }
-    Some(text.to_owned())
-}
-
-/// Decodes a table of strings, numbers and booleans as text.
-fn texts(field: &Field<'_>) -> Option<BTreeMap<String, String>> {
-    let Val::Table(table) = &field.node.val else { return field.wrong_type("a table") };
-    let text = |entry: &config::Entry| match &entry.node.val {
-        Val::Text(text) => Some((entry.key.clone(), text.clone())),
-        Val::Int(_) | Val::Float(_) | Val::Bool(_) => {
-            Some((entry.key.clone(), entry.node.to_toml().to_string()))
-        }
-        _ => field.wrong_type("a table of strings and numbers"),
+    let file = match field.node.val {
+        Val::Bool(_) => None,
+        _ => Some(required_file(field.text()?.to_owned(), &field)?),
     };
-    table.entries.iter().map(text).collect()
+    Some(Some(ComposeRules { file, images }))
 }
 
 fn item(
     section: &Section<'_>,
     rubric: &Path,
-    fallback: (u64, Duration),
+    fallback: (u32, Duration),
     rules: Option<&SubmissionRules>,
 ) -> Option<RubricItem> {
     let limits = rules.map_or(&[][..], |rules| &rules.limits);
-    let workload = section.required("workload", "workload = \"../lab2/outage.toml\"")?;
+    let ItemKeys { workload: text, name, about, repeats, timeout, mut set, vars, checks, credit, visible } =
+        ItemKeys::read(section)?;
+    let workload = section.field("workload")?;
     let beside = rubric.parent().unwrap_or(Path::new("."));
-    let text = workload.text()?;
-    let is_name = built_in::text(text).is_some() && !beside.join(text).is_file();
-    let file = if is_name { built_in::path(text) } else { beside.join(text) };
-    let stem = file.file_stem().map(|stem| stem.to_string_lossy().into_owned()).unwrap_or_default();
-    let name = section.field("name").map_or(Some(stem), |field| named(&field))?;
-    let repeats = section.field("repeats").map_or(Some(fallback.0), |field| field.whole(1..=MAX_REPEATS))?;
-    let timeout = section.field("timeout").map_or(Some(fallback.1), |field| time_limit(&field))?;
-    let mut set = section.field("set").map_or(Some(Vec::new()), |field| assignments(&field))?;
+    let is_name = built_in::text(&text).is_some() && !beside.join(&text).is_file();
+    let file = if is_name { built_in::path(&text) } else { beside.join(&text) };
+    let name = name.unwrap_or_else(|| file.file_stem().unwrap_or_default().to_string_lossy().into_owned());
+    let timeout = timeout.unwrap_or(fallback.1);
     // Its files would be looked up in the current directory, which may be that of a submission.
     let is_program = |key: &&str| {
         key.contains("checkers") && [".command", ".model", ".dir"].iter().any(|end| key.contains(end))
@@ -284,7 +176,6 @@ fn item(
             "expected the programs of checkers in the workload's own file",
         );
     }
-    let vars = section.field("vars").map_or(Some(BTreeMap::new()), |field| texts(&field))?;
     if vars.contains_key("node") && rules.is_some_and(|rules| !rules.programs.is_empty()) {
         return section.field("vars")?.refuse(
             "cannot replace `node`",
@@ -292,10 +183,6 @@ fn item(
         );
     }
     let vars: Vec<String> = vars.into_iter().map(|(name, value)| format!("{name}={value}")).collect();
-    let credit =
-        section.field("credit").map_or(Some("share"), |field| field.word(&["share", "all-or-nothing"]))?;
-    let visible = section.field("visible").map_or(Some(true), |field| field.truth())?;
-    let checks = points(&section.required("checks", "checks = { convergence = 10 }")?)?;
     let is_composed = rules.is_some_and(|rules| rules.compose.is_some());
     let (parsed, fine) = loaded((&workload, &file), section, (limits, &set), &vars, is_composed)?;
     set.extend(usual_limits(limits, &parsed.cluster.limits));
@@ -322,9 +209,9 @@ fn item(
     let programs = rules.into_iter().flat_map(|rules| rules.programs.keys());
     let mut item = RubricItem {
         name,
-        about: text_of(section, "about"),
+        about,
         workload,
-        repeats: u32::try_from(repeats).ok()?,
+        repeats: repeats.unwrap_or(fallback.0),
         timeout,
         protocol: protocol.filter(|file| file.is_file()),
         proto_files: loaded.map(|protocol| protocol.proto_files()).unwrap_or_default(),
@@ -336,7 +223,7 @@ fn item(
         set,
         vars,
         checks,
-        credit: if credit == "share" { Credit::Share } else { Credit::AllOrNothing },
+        credit,
         visible,
     };
     let grouped = rules.filter(|_| !is_composed && !parsed.groups.is_empty());
@@ -463,34 +350,4 @@ fn first(errors: &Problems) -> (String, Option<String>) {
         }
     };
     (format!("{place}{}{label}", problem.title), more)
-}
-
-/// Converts `{ "load.rate" = 50 }` or `{ load = { rate = 50 } }` to `load.rate=50`.
-fn assignments(field: &Field<'_>) -> Option<Vec<String>> {
-    let Val::Table(_) = &field.node.val else { return field.wrong_type("a table") };
-    let mut found = Vec::new();
-    flatten(&field.node.val, "", &mut found, &|node| node.to_toml().to_string());
-    Some(found)
-}
-
-fn flatten(value: &Val, path: &str, found: &mut Vec<String>, show: &dyn Fn(&config::Node) -> String) {
-    let Val::Table(table) = value else { return };
-    for entry in &table.entries {
-        let path = if path.is_empty() { entry.key.clone() } else { format!("{path}.{}", entry.key) };
-        match &entry.node.val {
-            Val::Table(_) => flatten(&entry.node.val, &path, found, show),
-            _ => found.push(format!("{path}={}", show(&entry.node))),
-        }
-    }
-}
-
-fn points(field: &Field<'_>) -> Option<Vec<CheckPoints>> {
-    let entries = field.entries("a table of points, { convergence = 10 }")?;
-    if entries.is_empty() {
-        return field.refuse("is empty", "expected at least one check, { convergence = 10 }");
-    }
-    let point = |(entry, value): &(&config::Entry, Field<'_>)| {
-        Some(CheckPoints { check: entry.key.clone(), points: value.number(0.0..=MAX_POINTS)? })
-    };
-    entries.iter().map(point).collect()
 }

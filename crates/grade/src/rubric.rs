@@ -128,6 +128,8 @@ pub enum Credit {
     AllOrNothing,
 }
 
+histories::named!(Credit { Share = "share", AllOrNothing = "all-or-nothing" });
+
 impl Rubric {
     /// A one-line summary: the number of items, of runs per submission, and of points.
     pub fn summary(&self) -> String {

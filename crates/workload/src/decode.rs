@@ -7,143 +7,85 @@ use serde_json::json;
 
 use super::other_nodes::{self, explain_fewer_nodes, ids};
 use super::render::harness_word;
+use super::request::RequestKeys;
+use super::sections::client::{self, ClientKeys};
+use super::sections::cluster::{self, LimitKeys};
+use super::sections::load::{self, LoadKeys};
+use super::sections::maelstrom::{self, MaelstromKeys};
 use super::sections::nodes::Nodes;
-use super::sections::{client, cluster, load, maelstrom, program, watches};
-use super::{Overrides, Workload, WorkloadErrors, compose, resolved, sections, vars};
+use super::sections::{by_any_name, by_identifier, by_plain_name, program, watches, with_either};
+use super::{ClusterSpec, Overrides, Settle, Workload, WorkloadErrors, compose, resolved, sections, vars};
 use crate::fault::roles::Role;
 use crate::fault::when::When;
-use crate::fault::{chaos, schedule};
+use crate::fault::{chaos, command, schedule};
 use checks::{CHECKS, CheckMode, Need};
 use clients::load::{LoadSpec, Route};
-use config::{self, Key, Node, Origin, Problem, Section, Sink, Source, Table, Val, key, table_schema};
+use config::types::{by_hand, scalar, text, texts, whole};
+use config::{Keys, Node, Origin, Problem, Section, Sink, Source, Table, Val, keys, table_schema};
 use histories::history::Harm;
 
-/// The keys of the document.
-pub(super) const KEYS: &[Key] = &[
-    key(
-        "name",
-        "the workload's name in reports and in the results folder (default: the file's name)",
-        sections::workload_name_schema,
-    ),
-    key("about", "a description in a sentence", sections::text_schema),
-    key(
-        "include",
-        "files whose keys it has too: paths relative to it, or built-in names. They may use its variables",
-        || json!({ "anyOf": [sections::text_schema(), { "type": "array", "items": sections::text_schema() }] }),
-    ),
-    key(
-        "seed",
-        "the seed of all random choices: the same seed gives the same operations and faults (default: random; \
-         it is printed and recorded)",
-        || json!({ "type": "integer", "minimum": 0, "maximum": i64::MAX }),
-    ),
-    key(
-        "vars",
-        "variables for templates; `--var name=value` changes one, and `--node CMD` is short for `--var \
-         node=CMD`",
-        || {
-            json!({ "type": "object", "propertyNames": { "pattern": "^[A-Za-z_][A-Za-z0-9_]*$" },
-                "additionalProperties": { "type": ["string", "number", "boolean"] } })
-        },
-    ),
-    key("cluster", "the nodes, how they are started, and what the system promises", || {
-        table_schema(cluster::KEYS, &["nodes"])
-    }),
-    key("compose", "a Compose file, whose services replace the nodes of `[cluster]` and the groups", || {
-        table_schema(compose::KEYS, &["file"])
-    }),
-    key(
-        "group",
-        "further nodes, with their own command; each table has `name`, and any key of `[cluster]` that concerns a node",
-        sections::group::schema,
-    ),
-    key(
-        "job",
-        "containers that run beside the nodes, may end, and get no faults; each table has `name`, and the keys of an image",
-        sections::job::schema,
-    ),
-    key("members", "spare nodes, and the commands for `join` and `leave`", || {
-        table_schema(sections::maintenance::MEMBERS, &[])
-    }),
-    key(
-        "versions",
-        "a table for each version that `upgrade` can go to, with the variables of `[vars]` that differ, or another `image` or `build`",
-        sections::maintenance::versions_schema,
-    ),
-    key(
-        "commands",
-        "a table for each command that `run` can name, and that `[chaos]`, hunts and the live cluster can use",
-        sections::maintenance::commands_schema,
-    ),
-    key("needs", "what must be installed; the run ends with exit code 4 if it is not", || {
-        table_schema(sections::needs::KEYS, &["install"])
-    }),
-    key(
-        "setup",
-        "steps performed once, in order, when all nodes are ready; each has either `run` or `request`",
-        sections::setup::schema,
-    ),
-    key("client", "how clients communicate with nodes", client::schema),
-    key(
-        "maelstrom",
-        "with `protocol = \"maelstrom\"`: the nodes' network, and the figures that they must reach",
-        || table_schema(maelstrom::KEYS, &[]),
-    ),
-    key("load", "what clients do", load::schema).or("{}"),
-    key(
-        "request",
-        "single requests beside the load, recorded and checked like all others",
-        super::request::schema,
-    ),
-    key(
-        "fault",
-        "faults at fixed times; each has `at` and exactly one kind, such as `kill`",
-        schedule::schema,
-    ),
-    key(
-        "chaos",
-        "a schedule of faults chosen at random by the seed, in addition to those at fixed times; `harness \
-         validate --schedule --seed N` prints it",
-        || table_schema(chaos::KEYS, &[]),
-    ),
-    key("director", "a program of your own that decides on operations and faults while the run goes on", || {
-        table_schema(sections::director::KEYS, &["command"])
-    }),
-    key(
-        "matrix",
-        "variables with a list of values each: the workload runs once per combination",
-        sections::matrix::schema,
-    ),
-    key("promises", "which nodes may stop themselves, and who serves what under which faults", || {
-        table_schema(sections::promises::KEYS, &[])
-    }),
-    key(
-        "settle",
-        "how long the run waits for the replicas to agree, and for nodes to serve, once the load has ended and all faults are healed",
-        || table_schema(sections::SETTLE, &[]),
-    )
-    .or("{}"),
-    key(
-        "checkers",
-        "a table for each check of your own, which is a program; it is `required` unless `[checks]` gives it another mode",
-        sections::checkers::schema,
-    ),
-    key(
-        "checks",
-        "the checks to run, each with its mode: `required`, `optional`, `reported` or `expected-to-fail`",
-        || {
-            let mut table = table_schema(&sections::CHECKS, &[]);
-            table["minProperties"] = json!(1);
-            table["additionalProperties"] = json!({ "enum": CheckMode::NAMES });
-            table
-        },
-    ),
-    key(
-        "hints",
-        "advice for each kind of violation, which reports show with it: `diverged = \"See rule 6.\"`",
-        sections::hints::schema,
-    ),
-];
+keys! {
+    pub(super) struct Document {
+        /// the workload's name in reports and in the results folder (default: the file's name)
+        "name" = text().with(json!({ "pattern": "^[^\\s./]([^/]*[^\\s/])?$" }));
+        /// a description in a sentence
+        "about" about: String = text().or_empty();
+        /// files whose keys it has too: paths relative to it, or built-in names. They may use its variables
+        "include" = by_hand(|| json!({ "anyOf": [text().schema(), texts().schema()] }));
+        /// the seed of all random choices: the same seed gives the same operations and faults (default: random; it is printed
+        /// and recorded)
+        "seed" seed: Option<u64> = whole(0..=i64::MAX as u64);
+        /// variables for templates; `--var name=value` changes one, and `--node CMD` is short for `--var node=CMD`
+        "vars" = by_hand(|| by_identifier(scalar().schema()));
+        /// the nodes, how they are started, and what the system promises
+        "cluster" = ClusterSpec::table();
+        /// a Compose file, whose services replace the nodes of `[cluster]` and the groups
+        "compose" = compose::ComposeKeys::table();
+        /// further nodes, with their own command; each table has `name`, and any key of `[cluster]` that concerns a node
+        "group" = by_hand(|| table_schema(&sections::group::keys(), &[])).list("tables");
+        /// containers that run beside the nodes, may end, and get no faults; each table has `name`, and the keys of an image
+        "job" = by_hand(|| table_schema(&sections::job::keys(), &[]))
+            .list("tables")
+            .with(json!({ "maxItems": cluster::MAX_NODES }));
+        /// spare nodes, and the commands for `join` and `leave`
+        "members" = sections::maintenance::MemberKeys::table();
+        /// a table for each version that `upgrade` can go to, with the variables of `[vars]` that differ, or another `image` or `build`
+        "versions" = by_hand(|| by_plain_name(by_any_name(scalar().schema())));
+        /// a table for each command that `run` can name, and that `[chaos]`, hunts and the live cluster can use
+        "commands" = by_hand(|| by_plain_name(table_schema(command::KEYS, &[])));
+        /// what must be installed; the run ends with exit code 4 if it is not
+        "needs" = sections::needs::NeedKeys::table();
+        /// steps performed once, in order, when all nodes are ready; each has either `run` or `request`
+        "setup" = by_hand(|| with_either(sections::setup::StepKeys::schema(), "run", "request")).list("tables");
+        /// how clients communicate with nodes
+        "client" = by_hand(client::schema);
+        /// with `protocol = "maelstrom"`: the nodes' network, and the figures that they must reach
+        "maelstrom" = MaelstromKeys::table();
+        /// what clients do
+        "load" = by_hand(load::schema).or("{}");
+        /// single requests beside the load, recorded and checked like all others
+        "request" = RequestKeys::table().list("tables");
+        /// faults at fixed times; each has `at` and exactly one kind, such as `kill`
+        "fault" = by_hand(schedule::schema);
+        /// a schedule of faults chosen at random by the seed, in addition to those at fixed times;
+        /// `harness validate --schedule --seed N` prints it
+        "chaos" = by_hand(|| table_schema(chaos::KEYS, &[]));
+        /// a program of your own that decides on operations and faults while the run goes on
+        "director" = sections::director::DirectorKeys::table();
+        /// variables with a list of values each: the workload runs once per combination
+        "matrix" = by_hand(sections::matrix::schema);
+        /// which nodes may stop themselves, and who serves what under which faults
+        "promises" = sections::promises::PromiseKeys::table();
+        /// how long the run waits for the replicas to agree, and for nodes to serve, once the load has ended and all faults are healed
+        "settle" settle: Settle = Settle::table().or("{}");
+        /// a table for each check of your own, which is a program; it is `required` unless `[checks]` gives it another mode
+        "checkers" = by_hand(sections::checkers::schema);
+        /// the checks to run, each with its mode: `required`, `optional`, `reported` or `expected-to-fail`
+        "checks" = by_hand(sections::checks_schema);
+        /// advice for each kind of violation, which reports show with it: `diverged = "See rule 6."`
+        "hints" = by_hand(sections::hints::schema);
+    }
+}
 
 /// Keys that a document must have.
 pub(super) const REQUIRED: &[&str] = &["cluster", "client"];
@@ -196,28 +138,7 @@ pub(super) fn decode_changed(
     sections::matrix::choose(&mut root, overrides);
     vars::override_vars(&mut root, overrides, &mut problems);
     problems.extend(super::concealed::reveal(&mut root));
-    root.fill(KEYS);
-    let protocol = root.table("client").and_then(|client| client.get("protocol"));
-    if protocol.is_some_and(|entry| client::is_maelstrom(&entry.node.val)) {
-        root.fill(&[key("maelstrom", "", sections::text_schema).or("{}")]);
-        root.table_mut("client").into_iter().for_each(|client| client.fill(maelstrom::CLIENT_DEFAULTS));
-    }
-    // The first key has the default kinds.
-    let has_own_faults = root.table("chaos").is_some_and(|chaos| chaos.get("fault").is_some());
-    for (table, keys) in [
-        ("cluster", cluster::KEYS),
-        ("client", client::KEYS),
-        ("load", &load::KEYS[..]),
-        ("maelstrom", maelstrom::KEYS),
-        ("chaos", &chaos::KEYS[usize::from(has_own_faults)..]),
-        ("settle", sections::SETTLE),
-    ] {
-        root.table_mut(table).into_iter().for_each(|table| table.fill(keys));
-    }
-    if let Some(limits) = root.table_mut("cluster").and_then(|cluster| cluster.table_mut("limits")) {
-        limits.fill(cluster::LIMITS);
-    }
-    sections::group::fill(&mut root);
+    spell_out_defaults(&mut root);
     let mut workload = decode(&source, &root, problems, path, overrides).map_err(|mut errors| {
         explain_fewer_nodes(&mut errors.list, &before, &now);
         errors
@@ -241,6 +162,34 @@ pub(super) fn decode_changed(
     Ok(workload)
 }
 
+/// Adds the defaults that `workload.toml` shows. A hunt resumes only if that file is the same, so new keys are not added here.
+fn spell_out_defaults(root: &mut Table) {
+    root.fill(Document::keys());
+    let protocol = root.table("client").and_then(|client| client.get("protocol"));
+    if protocol.is_some_and(|entry| entry.node.val.is_word(clients::client::maelstrom::NAME)) {
+        root.or_insert("maelstrom", "{}");
+        root.table_mut("client").into_iter().for_each(|client| client.or_insert("timeout", "5s"));
+    }
+    let has_own_faults = root.table("chaos").is_some_and(|chaos| chaos.get("fault").is_some());
+    let mut fill = |table, keys: &[config::Key], names: &[&str]| {
+        let named = || keys.iter().filter(|key| names.contains(&key.name));
+        root.table_mut(table).into_iter().for_each(|table| table.fill(named()));
+    };
+    fill("cluster", ClusterSpec::keys(), &["durability", "ready-within", "limits"]);
+    fill("client", ClientKeys::keys(), &["timeout"]);
+    fill("load", LoadKeys::keys(), &["kind", "clients", "rate", "duration", "burst", "sessions"]);
+    fill("maelstrom", MaelstromKeys::keys(), &["topology", "latency", "latency-dist"]);
+    fill("settle", Settle::keys(), &["within", "at-most", "promised"]);
+    // The first key has the default kinds.
+    root.table_mut("chaos")
+        .into_iter()
+        .for_each(|table| table.fill(&chaos::KEYS[usize::from(has_own_faults)..]));
+    if let Some(limits) = root.table_mut("cluster").and_then(|cluster| cluster.table_mut("limits")) {
+        limits.fill(LimitKeys::keys());
+    }
+    sections::group::fill(root);
+}
+
 fn folder_of(path: &Path) -> &Path {
     path.parent().filter(|dir| !dir.as_os_str().is_empty()).unwrap_or(Path::new("."))
 }
@@ -253,7 +202,7 @@ fn decode(
     path: &Path,
     overrides: &Overrides,
 ) -> Result<Workload, WorkloadErrors> {
-    let sink = Sink::new(source);
+    let sink = Sink::in_folder(source, folder_of(path));
     for problem in problems {
         sink.push(problem);
     }
@@ -263,26 +212,24 @@ fn decode(
 
 fn decode_all(root: &Table, path: &Path, overrides: &Overrides, sink: &Sink<'_>) -> Option<Workload> {
     let start = Origin::file(0..0);
-    let top = Section::open("", root, &start, KEYS, sink);
+    let top = Section::open("", root, &start, Document::keys(), sink);
     let workload_dir = folder_of(path);
 
     let name = name(&top, path, sink);
-    let about = top.field("about").and_then(|field| field.text()).unwrap_or_default();
-    let file_seed = top.field("seed").and_then(|field| field.whole(0..=i64::MAX as u64));
+    let Document { about, seed: file_seed, settle } = Document::read_leniently(&top)?;
     let vars = vars::decode(top.field("vars").as_ref(), &harness_word());
 
-    let cluster_section = section(&top, "cluster", cluster::KEYS, "nodes and command");
-    let read = |section| sections::nodes::nodes((&top, root), section, vars.as_ref(), (path, workload_dir));
+    let cluster_section = section(&top, "cluster", ClusterSpec::keys(), "nodes and command");
+    let read = |section| sections::nodes::nodes((&top, root), section, vars.as_ref(), path);
     let Nodes { cluster, groups, jobs, roster, versions, needs, setup } =
         cluster_section.as_ref().map(read).unwrap_or_default();
     let nodes = roster.as_ref().map(|roster| roster.replicas().to_vec());
-    let client_section = section(&top, "client", client::KEYS, "protocol = \"lab2\"");
-    let client =
-        client_section.as_ref().and_then(|section| client::client(section, vars.as_ref(), workload_dir));
+    let client_section = section(&top, "client", ClientKeys::keys(), "protocol = \"lab2\"");
+    let client = client_section.as_ref().and_then(|section| client::client(section, vars.as_ref()));
     let (mut client, protocol) = client.unzip();
     let mut protocol = protocol.flatten();
-    let load_section = section(&top, "load", &load::KEYS, "");
-    let duration = load_section.as_ref().and_then(load::duration);
+    let load_section = section(&top, "load", LoadKeys::keys(), "");
+    let duration = load_section.as_ref().and_then(load::read_duration);
     let mut load =
         load_section.as_ref().and_then(|section| load::load(section, duration, protocol.as_deref()));
     if let Some((file, load)) =
@@ -300,8 +247,7 @@ fn decode_all(root: &Table, path: &Path, overrides: &Overrides, sink: &Sink<'_>)
                 "expected protocol = \"maelstrom\" in [client]",
             );
         } else if let Some((of_load, load)) = load_section.as_ref().zip(load.as_ref()) {
-            let section = field.section("[maelstrom]", maelstrom::KEYS);
-            client.maelstrom = section.and_then(|section| maelstrom::maelstrom(&section, (of_load, load)));
+            client.maelstrom = maelstrom::maelstrom(&field, (of_load, load));
             protocol = client.program_protocol(load);
             let ids = cluster_section.as_ref().and_then(|section| section.field("nodes")).zip(nodes.as_ref());
             ids.into_iter().for_each(|(field, nodes)| maelstrom::check_ids(&field, nodes));
@@ -381,9 +327,8 @@ fn decode_all(root: &Table, path: &Path, overrides: &Overrides, sink: &Sink<'_>)
     {
         warnings.push(format!("there is no file {file} here; using the built-in protocol {name}"));
     }
-    let has_size =
-        || Some(top.field("load")?.entries("a table")?.iter().any(|(entry, _)| entry.key == "size"));
-    if load.as_ref().is_some_and(|load| !load.kind.has_messages()) && has_size() == Some(true) {
+    let has_size = load_section.as_ref().is_some_and(|section| section.field("size").is_some());
+    if has_size && load.as_ref().is_some_and(|load| !load.kind.has_messages()) {
         warnings.push("`load.size` is the length of messages and has no effect here; that of values is `load.value-size`".into());
     }
     let mut matrix = match top.field("matrix") {
@@ -393,21 +338,14 @@ fn decode_all(root: &Table, path: &Path, overrides: &Overrides, sink: &Sink<'_>)
     if let Some(axes) = &mut matrix {
         axes.retain(|axis| overrides.cell.iter().all(|(name, _)| *name != axis.name));
     }
-    let settle = section(&top, "settle", sections::SETTLE, "").and_then(|section| sections::settle(&section));
+    let declared = top.field("promises").zip(roster.as_ref().zip(load.as_ref()));
     let promised =
-        top.field("promises").zip(roster.as_ref().zip(load.as_ref())).and_then(|(field, (roster, load))| {
-            sections::promises::promises(
-                &field.section("[promises]", sections::promises::KEYS)?,
-                roster,
-                load,
-            )
-        });
+        declared.and_then(|(field, (roster, load))| sections::promises::promises(&field, roster, load));
     let (promises, may_restart) = promised.unwrap_or((Default::default(), true));
     let declared = top.field("checkers").zip(vars.as_ref());
-    let checkers = declared.map(|(field, vars)| sections::checkers::checkers(&field, vars, workload_dir));
+    let checkers = declared.map(|(field, vars)| sections::checkers::checkers(&field, vars));
     let declared = top.field("director").zip(vars.as_ref());
-    let director =
-        declared.and_then(|(field, vars)| sections::director::director(&field, vars, workload_dir));
+    let director = declared.and_then(|(field, vars)| sections::director::director(&field, vars));
     let directed = || director.iter().flat_map(|director| &director.faults).map(|kind| kind.name);
     // Also those with a mistake, which is told once.
     let own = root.table("checkers").into_iter().flat_map(|table| &table.entries).map(|entry| &*entry.key);
@@ -461,7 +399,7 @@ fn decode_all(root: &Table, path: &Path, overrides: &Overrides, sink: &Sink<'_>)
     }
     let mut workload = Workload {
         name: name?,
-        about: about.to_owned(),
+        about,
         seed,
         file: path.to_owned(),
         included: Vec::new(),
@@ -480,7 +418,7 @@ fn decode_all(root: &Table, path: &Path, overrides: &Overrides, sink: &Sink<'_>)
         traced: crate::fault::traced(&faults),
         faults,
         requests: requests?,
-        settle: settle?,
+        settle: Settle { at_most: settle.at_most.max(settle.within), ..settle },
         promises,
         may_restart,
         drawn_kinds,
@@ -503,7 +441,7 @@ fn decode_all(root: &Table, path: &Path, overrides: &Overrides, sink: &Sink<'_>)
     }
     workload.imply_checks();
     if let Some(section) = cluster_section.filter(|_| sink.count() == 0) {
-        sections::hosts::check(&section, &workload);
+        sections::nodes::check_hosts(&section, &workload);
     }
     if sink.count() == 0 {
         workload.resolved = resolved::resolved(&workload, root, workload_dir);

@@ -17,14 +17,12 @@ use checks::counted;
 use clients::client::Protocol;
 use clients::client::maelstrom::{Dialect, Topology};
 use clients::load::{LoadSpec, SingleRequest};
-use cluster::sandbox::Limits;
 use config::Problems;
 use config::units::show_duration;
 use histories::history::checker::Checker;
 use histories::history::promises::Promises;
 use histories::history::routed::Goals;
-use histories::history::{Durability, Harm, Maintenance, Tie};
-use network::machine::Wiring;
+use histories::history::{Harm, Maintenance};
 use network::router::{Latency, Moment};
 
 mod backend;
@@ -58,7 +56,11 @@ pub use plain::PlainWorkload;
 pub use render::{
     RenderError, RenderedNode, render_command, render_job, render_node, render_node_in, render_setup,
 };
+pub use sections::Settle;
 pub use sections::client::ELECTION_PROBE;
+pub use sections::cluster::{ClusterSpec, Restart};
+pub use sections::forbidden::LogRule;
+pub use sections::provision::NodeFile;
 pub use sections::unmet::{OF_KEYS, OF_NODES};
 pub use template::TemplateError;
 
@@ -337,21 +339,6 @@ impl Job {
     }
 }
 
-/// `restart`: when a process that has ended by itself is started again.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Restart {
-    No,
-    OnFailure,
-    Always,
-}
-
-impl Restart {
-    /// `code`: its exit code, unless a signal has ended it.
-    pub fn applies(self, code: Option<i32>) -> bool {
-        self == Self::Always || self == Self::OnFailure && code != Some(0)
-    }
-}
-
 /// `[needs]`
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Needs {
@@ -373,180 +360,6 @@ pub struct ScheduledRequest {
     pub request: SingleRequest,
     /// What its success shows, if the run needs that to be valid; otherwise empty.
     pub premise: String,
-}
-
-/// `[settle]`: how long the run waits for convergence after the heal.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Settle {
-    /// The run stops waiting when the replicas have not changed for this long.
-    pub within: Duration,
-    /// The longest time to wait while the replicas still change.
-    pub at_most: Duration,
-    /// Whether the system promises to converge within `within`.
-    pub promised: bool,
-    /// If given, the replicas are left alone for this long, and what they show then is final.
-    pub after: Option<Duration>,
-}
-
-/// `[cluster]`
-#[derive(Clone, Debug)]
-pub struct ClusterSpec {
-    /// `nodes`: ids, at least one, unique.
-    pub nodes: Vec<String>,
-    /// `command`: a template, rendered for each node and split into words as in a shell.
-    pub command: String,
-    /// `at`: the host and the port of each node, if they run already. `command` is then empty.
-    pub at: Vec<(String, u16)>,
-    /// `env`: templates.
-    pub env: BTreeMap<String, String>,
-    /// `port`: the first node's port; the others have the next ones. `None`: free ports are chosen.
-    pub port: Option<u16>,
-    /// `ports`: names of further ports and their offsets from the node's first port.
-    pub ports: Vec<(String, u16)>,
-    /// `ports`: names of further ports that have the same number at every node.
-    pub fixed_ports: Vec<(String, u16)>,
-    /// `after`: the groups and nodes that are ready before these are first started.
-    pub after: Vec<String>,
-    /// `ready`: a command that succeeds when a node is ready, a template.
-    pub ready: Option<String>,
-    /// `copy`: an absolute path of a folder that is copied to each node's directory.
-    pub copy: Option<PathBuf>,
-    /// `files`: created in each node's directory before it starts.
-    pub files: Vec<NodeFile>,
-    /// `dir`: where the nodes' directories are created; `None`: in `nodes/` of the results folder.
-    pub dir: Option<PathBuf>,
-    /// `keep-data`: whether the nodes' directories are removed after a run that has passed.
-    pub discards_data: bool,
-    /// `cwd`: the working directory of all nodes; `None`: the node's own directory.
-    pub cwd: Option<PathBuf>,
-    /// `durability`
-    pub durability: Durability,
-    /// `sync-setup`: what the nodes have written before the load counts as synced.
-    pub syncs_setup: bool,
-    /// `excerpts`
-    pub keeps_excerpts: bool,
-    /// `may-lose-tail`
-    pub may_lose_tail: bool,
-    /// `file-system`
-    pub file_system: tracer::FileSystem,
-    /// `tie`: which of two writes with equal timestamps must win; `None`: either, if all nodes agree.
-    pub tie: Option<Tie>,
-    /// `write-quorum`: how many replicas have stored an acknowledged write, as the system promises.
-    pub write_quorum: Option<u64>,
-    /// `read-quorum`: how many replicas a strong read consults.
-    pub read_quorum: Option<u64>,
-    /// `elect-within`: how long a connected majority may take to elect a leader; `None`: nothing is promised, and the
-    /// run does not wait for a leader.
-    pub elect_within: Option<Duration>,
-    /// `leader`: the leader of a system that does not report roles.
-    pub leader: Option<String>,
-    /// `ready-within`: how long a node may take to become ready.
-    pub ready_within: Duration,
-    /// `limits.log`: how much of a node's log is kept, in bytes.
-    pub log_limit: u64,
-    /// `forbid-in-log`: what no line of a node's output may match.
-    pub forbid_in_log: Vec<LogRule>,
-    /// `limits`: other resource limits of a node.
-    pub limits: Limits,
-    /// `uniform`: if a node delivers a message and crashes, the others must deliver it too.
-    pub uniform: bool,
-    /// `keeps-clock`: a node's timestamps continue to increase after a restart.
-    pub keeps_clock: bool,
-    /// `views`: an unreachable node may be removed from the group.
-    pub views: bool,
-    /// `own-messages`: nodes print the messages that they send themselves.
-    pub own_messages: bool,
-    /// `host-network`: nodes use the network of this machine.
-    pub host_network: bool,
-    /// `same-port`: all nodes have the same port.
-    pub same_port: bool,
-    /// `hosts`: the machine of each node, by its id, as `ssh` takes it. Empty: all run on this one.
-    pub hosts: BTreeMap<String, String>,
-    /// `addresses`: where the peers of a node on a host reach it, by its id.
-    pub addresses: BTreeMap<String, std::net::Ipv4Addr>,
-    /// `port`, if it is a list: that of each node.
-    pub own_ports: Vec<u16>,
-    /// `shared`: absolute paths of directories that all nodes can write to.
-    pub shared: Vec<PathBuf>,
-    /// `image` or `build`, and the keys that go with them.
-    pub container: Option<Container>,
-    /// By the name of each version that has an image of its own: that, and `command` with it.
-    pub upgraded: BTreeMap<String, (Container, String)>,
-    /// `networks` and `published`
-    pub wiring: Wiring,
-    /// `find-port`
-    pub asked_ports: Option<Vec<u16>>,
-    /// `tcp = "packets"`
-    pub has_packets: bool,
-    /// `restart`
-    pub restart: Restart,
-    /// `stop-within`
-    pub stop_within: Duration,
-    /// `commands-outside`: templates of variables.
-    pub outside: Option<BTreeMap<String, String>>,
-    /// `absent`
-    pub absent: Vec<String>,
-    /// `doubts`
-    pub doubts: Vec<String>,
-    /// `names`: a node's host name, and further names by which others find it.
-    pub names: Vec<String>,
-    /// If it has `only`: the same for each of its nodes, with what that node has of its own.
-    pub each: Vec<ClusterSpec>,
-}
-
-impl ClusterSpec {
-    /// Whether `forbid-in-log` names files.
-    pub fn searches_files(&self) -> bool {
-        self.forbid_in_log.iter().any(|rule| rule.file.is_some())
-    }
-
-    /// The flag that gives nodes and setup steps longer than `ready_within`: `--set cluster.ready-within=60s`.
-    pub fn longer_ready_within(&self) -> String {
-        format!("--set cluster.ready-within={}s", 2 * self.ready_within.as_secs().max(30))
-    }
-
-    /// Its image and its `command` as the version of this name.
-    pub fn as_version(&self, version: &str) -> (Option<&Container>, &str) {
-        match self.upgraded.get(version) {
-            Some((container, command)) => (Some(container), command),
-            None => (self.container.as_ref(), &self.command),
-        }
-    }
-
-    /// The further ports of a node whose first one is `first`, with their names.
-    pub fn further_ports(&self, first: u16) -> impl Iterator<Item = (String, u16)> {
-        let relative =
-            self.ports.iter().map(move |(name, offset)| (name.clone(), first.saturating_add(*offset)));
-        relative.chain(self.fixed_ports.iter().cloned())
-    }
-
-    /// The port of the node in this place, if that of the first one is `first`.
-    pub fn port_of(&self, place: usize, first: u16) -> u16 {
-        match self.own_ports.get(place) {
-            Some(own) => *own,
-            None if self.same_port => first,
-            None => first.saturating_add(u16::try_from(place).unwrap_or(u16::MAX)),
-        }
-    }
-}
-
-/// One entry of `forbid-in-log`.
-#[derive(Clone, Debug)]
-pub struct LogRule {
-    pub pattern: cluster::Pattern,
-    /// `None`: it is for the node's output.
-    pub file: Option<fault::files::FilePattern>,
-    /// Whether there need not be such a file.
-    pub is_optional: bool,
-}
-
-/// A file of `[cluster.files]`.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct NodeFile {
-    /// Its path relative to the node's directory; never outside it.
-    pub name: String,
-    /// The content: a template, rendered for each node.
-    pub template: String,
 }
 
 /// `[[setup]]`: a step performed once when all nodes are ready.

@@ -1,6 +1,5 @@
 //! Lets what a workload says of its nodes hold for those that flags or a Compose file have put in their place.
 
-use super::vars;
 use config::{Node, Problem, Table, Val};
 
 /// Renames the nodes `before` in faults and requests. `are_replaced`: the user has not chosen the new ids for this workload, so the
@@ -91,7 +90,7 @@ pub(super) fn explain_fewer_nodes(problems: &mut [Problem], before: &[String], n
 pub(super) fn ids(root: &Table) -> Vec<String> {
     let nodes = root.table("cluster").and_then(|cluster| cluster.get("nodes"));
     let Some(Val::List(nodes)) = nodes.map(|entry| &entry.node.val) else { return Vec::new() };
-    nodes.iter().filter_map(|node| vars::text_of(&node.val)).collect()
+    nodes.iter().filter_map(|node| node.val.scalar()).collect()
 }
 
 /// Replaces ids missing from `now` by the id at the same index, wrapping around if there are fewer nodes.

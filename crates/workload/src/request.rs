@@ -4,31 +4,33 @@ use std::collections::HashSet;
 use std::sync::Arc;
 use std::time::Duration;
 
-use serde_json::{Value as Json, json};
-
-use super::sections::{self, text_schema};
+use super::sections;
 use super::{LEADER, ScheduledRequest};
-use crate::fault::kinds::duration_schema;
 use clients::client::Protocol;
 use clients::load::SingleRequest;
+use config::types::{duration, text};
 use config::units::show_duration;
-use config::{Field, Key, Val, key, table_schema};
+use config::{Field, Keys, keys};
 use histories::history::Value;
 use histories::history::nemesis::Premise;
 use loads::Style;
 
-const KEYS: &[Key] = &[
-    key("at", "when it is sent, from the start of the load", duration_schema),
-    key("node", "the node that is asked, or leader", text_schema),
-    key("f", "the operation, as in `mix` of [load]", text_schema),
-    key("key", "the key or topic", text_schema),
-    key("value", "what is written: a word that is written only once", text_schema),
-    key(
-        "premise",
-        "what its success shows, as a clause. Unless a request with this premise succeeds, the run is not valid",
-        text_schema,
-    ),
-];
+keys! {
+    pub(super) struct RequestKeys in "[[request]]" {
+        /// when it is sent, from the start of the load
+        "at" at: Duration = duration(Duration::ZERO..=Duration::MAX).required("at = \"3s\"");
+        /// the node that is asked, or leader
+        "node" node: String = text().required("node = \"leader\"");
+        /// the operation, as in `mix` of [load]
+        "f" f: String = text().required("f = \"write\"");
+        /// the key or topic
+        "key" key: String = text().or_empty();
+        /// what is written: a word that is written only once
+        "value" value: String = text().or_empty();
+        /// what its success shows, as a clause. Unless a request with this premise succeeds, the run is not valid
+        "premise" premise: String = text().or_empty();
+    }
+}
 
 impl ScheduledRequest {
     /// What the history says of it, if it has a premise.
@@ -44,11 +46,6 @@ impl ScheduledRequest {
     }
 }
 
-/// The schema of `request`.
-pub(super) fn schema() -> Json {
-    json!({ "type": "array", "items": table_schema(KEYS, &["at", "node", "f"]) })
-}
-
 /// Reads `request`, an array of tables; the result is in order of time. `load`: the duration of the load. `style`: that
 /// of the load, if it is known.
 pub(super) fn decode(
@@ -57,15 +54,8 @@ pub(super) fn decode(
     (protocol, style): (&Protocol, Option<Style>),
     load: Duration,
 ) -> Option<Vec<ScheduledRequest>> {
-    let Val::List(_) = field.node.val else {
-        return field.wrong_type("[[request]]: a table in double brackets");
-    };
-    let (items, mut written) = (field.items("tables")?, HashSet::new());
-    // All are read, so that each mistake is reported.
-    let all = Vec::from_iter(
-        items.into_iter().map(|item| one(&item, nodes, (protocol, style), load, &mut written)),
-    );
-    let mut all: Vec<ScheduledRequest> = all.into_iter().collect::<Option<_>>()?;
+    let mut written = HashSet::new();
+    let mut all = field.each_table(|item| one(item, nodes, (protocol, style), load, &mut written))?;
     all.sort_by_key(|scheduled| scheduled.at);
     Some(all)
 }
@@ -77,28 +67,21 @@ fn one(
     load: Duration,
     written: &mut HashSet<(Arc<str>, Value)>,
 ) -> Option<ScheduledRequest> {
-    let section = item.section("[[request]]", KEYS)?;
-    let at = section.required("at", "at = \"3s\"").and_then(|field| {
-        let at = field.duration(Duration::ZERO..=Duration::MAX)?;
-        if at >= load {
-            let expected = format!("expected less than load.duration, {}", show_duration(load));
-            field.fail(format!("is {}: after the end of the load", show_duration(at)), expected);
-        }
-        (at < load).then_some(at)
-    });
-    let node = section.required("node", "node = \"leader\"").and_then(|field| match field.text()? {
-        LEADER => Some(LEADER.to_owned()),
-        _ => sections::setup::node(&field, nodes).map(|place| nodes[place].clone()),
-    });
-    let f = section.required("f", "f = \"write\"").and_then(|field| field.text());
-    let [key, value, premise] =
-        ["key", "value", "premise"].map(|name| section.field(name).map_or(Some(""), |field| field.text()));
-    let request = SingleRequest::new(protocol, f?, key?, value?).and_then(|request| {
+    let section = RequestKeys::open(item)?;
+    let RequestKeys { at, node, f, key, value, premise } = RequestKeys::read(&section)?;
+    if at >= load {
+        let expected = format!("expected less than load.duration, {}", show_duration(load));
+        section.reject("at", format!("is {}: after the end of the load", show_duration(at)), expected);
+    }
+    if node != LEADER {
+        sections::setup::node(&section.field("node")?, nodes);
+    }
+    let request = SingleRequest::new(protocol, &f, &key, &value).and_then(|request| {
         style.map_or(Ok(()), |style| request.must_have_style(style))?;
         request.add_new(written).map(|()| request)
     });
     match request {
-        Ok(request) => Some(ScheduledRequest { at: at?, node: node?, request, premise: premise?.to_owned() }),
+        Ok(request) => Some(ScheduledRequest { at, node, request, premise }),
         Err(why) => {
             section.fail("this [[request]] cannot be sent", why.to_string(), None);
             None

@@ -2,9 +2,9 @@
 
 use serde_json::{Value as Json, json};
 
-use super::decode::{KEYS, REQUIRED};
+use super::decode::{Document, REQUIRED};
 use checks::CHECKS;
-use config::document_schema;
+use config::{Keys, document_schema};
 
 /// The JSON Schema (draft 2020-12) of a workload file, for editors.
 ///
@@ -12,7 +12,7 @@ use config::document_schema;
 /// [`Workload::load`](super::Workload::load).
 pub fn schema() -> Json {
     let about = "One scenario: a cluster, its clients' load, the faults and the checks.";
-    let mut schema = document_schema("harness workload", about, KEYS, &[]);
+    let mut schema = document_schema("harness workload", about, Document::keys());
     // Checkers bring their own names and kinds of violation.
     let only = |names: Vec<&str>| json!({ "propertyNames": { "enum": names } });
     schema["if"] = json!({ "anyOf": [{ "required": ["checkers"] }, { "required": ["include"] }] });

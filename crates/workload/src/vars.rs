@@ -84,8 +84,7 @@ pub fn decode(field: Option<&Field<'_>>, harness: &str) -> Option<BTreeMap<Strin
     let mut is_valid = true;
     for (entry, value) in field.entries("a table of variables")? {
         is_valid &= name_is_right(entry, field.sink);
-        let Some(text) = text_of(&entry.node.val) else {
-            let _: Option<()> = value.wrong_type("a string or a number");
+        let Some(text) = value.scalar() else {
             is_valid = false;
             continue;
         };
@@ -107,21 +106,9 @@ struct Rendered {
     is_exhausted: bool,
 }
 
-/// A value as text; `None` for lists and tables.
-pub(super) fn text_of(val: &Val) -> Option<String> {
-    match val {
-        Val::Text(text) => Some(text.clone()),
-        Val::Int(int) => Some(int.to_string()),
-        Val::Float(float) => Some(float.to_string()),
-        Val::Bool(yes) => Some(yes.to_string()),
-        _ => None,
-    }
-}
-
 fn name_is_right(entry: &Entry, sink: &Sink<'_>) -> bool {
     let name = entry.key.as_str();
-    let identifier = name.chars().all(|c| c.is_ascii_alphanumeric() || c == '_')
-        && name.chars().next().is_some_and(|first| !first.is_ascii_digit());
+    let identifier = crate::sections::is_identifier(name);
     if !identifier {
         let title = format!("{name:?} is no name for a variable");
         sink.fail(&entry.key_at, title, "expected letters, digits and _", None);

@@ -3,17 +3,17 @@
 use std::ops::RangeInclusive;
 use std::path::Path;
 
-use super::keys::REFERENCE;
+use super::keys::ReferenceKeys;
 use crate::rubric::{DIR, Reference, Rubric};
 use crate::score::round;
-use config::{Field, Section, Val};
+use config::{Field, Keys, Section, Val};
 use workload::title;
 
 /// The references of a rubric whose file is in the folder `beside`.
 pub(super) fn all(field: &Field<'_>, rubric: &Rubric, beside: &Path) -> Option<Vec<Reference>> {
     let mut found: Vec<Reference> = Vec::new();
     for field in field.items("tables")? {
-        let section = field.section("[[reference]]", REFERENCE);
+        let section = ReferenceKeys::open(&field);
         let Some(one) = section.and_then(|section| reference(&section, rubric, beside)) else { continue };
         if found.iter().any(|other| other.name == one.name) {
             field.fail(format!("is a second reference `{}`", one.name), "expected a `name` of its own");
@@ -24,40 +24,39 @@ pub(super) fn all(field: &Field<'_>, rubric: &Rubric, beside: &Path) -> Option<V
 }
 
 fn reference(section: &Section<'_>, rubric: &Rubric, beside: &Path) -> Option<Reference> {
-    let name = section.required("name", "name = \"solution\"")?;
-    if !title::is_title(name.text()?) {
-        name.fail(format!("is {:?}", name.text()?), title::EXPECTED);
-    }
+    let ReferenceKeys { name, dir, node } = ReferenceKeys::read(section)?;
     let points = points(&section.required("points", "points = 100")?, round(rubric.points()))?;
-    let dir = section.field("dir").map_or(Some(None), |field| folder(&field, beside).map(Some))?;
-    let node = section.field("node");
     match &node {
         None if dir.is_none() => {
             section.fail("the reference has no program", "expected `dir` or `node`", None)
         }
-        Some(node) if rubric.submission.compose.is_some() => {
-            node.fail("cannot be combined with `compose`", "expected a `dir` with a Compose file");
+        Some(_) if rubric.submission.compose.is_some() => {
+            section.reject(
+                "node",
+                "cannot be combined with `compose`",
+                "expected a `dir` with a Compose file",
+            );
         }
-        Some(node) if node.text()?.trim().is_empty() => node.fail("is empty", "expected a command"),
-        Some(node) if dir.is_none() && node.text()?.contains(DIR) => {
-            node.fail(format!("has {DIR}"), "expected a `dir` beside it");
+        Some(node) if node.trim().is_empty() => section.reject("node", "is empty", "expected a command"),
+        Some(node) if dir.is_none() && node.contains(DIR) => {
+            section.reject("node", format!("has {DIR}"), "expected a `dir` beside it");
         }
         _ => {}
     }
-    let node = node.and_then(|node| node.text()).map(str::to_owned);
-    Some(Reference { name: title::file_name(name.text()?), dir, node, points })
+    let dir = dir.map(|name| folder(section, &name, beside));
+    Some(Reference { name: title::file_name(&name), dir, node, points })
 }
 
-fn folder(field: &Field<'_>, beside: &Path) -> Option<std::path::PathBuf> {
+fn folder(section: &Section<'_>, name: &str, beside: &Path) -> std::path::PathBuf {
     let beside = Path::new(".").join(beside);
-    let dir = beside.join(field.text()?);
+    let dir = beside.join(name);
     // It is hidden from submissions, which may need the files beside the rubric.
     if let (Ok(dir), Ok(beside)) = (dir.canonicalize(), beside.canonicalize())
         && beside.starts_with(dir)
     {
-        field.fail("has the rubric in it", "expected a folder with only the solution");
+        section.reject("dir", "has the rubric in it", "expected a folder with only the solution");
     }
-    Some(dir)
+    dir
 }
 
 fn points(field: &Field<'_>, total: f64) -> Option<RangeInclusive<f64>> {

@@ -14,38 +14,29 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use images::Error;
-use serde_json::json;
 
 use self::roles::Choices;
-use crate::sections::image::{self, texts};
-use crate::sections::{names_schema, text_schema};
+use crate::sections::{image, provision};
 use crate::{Overrides, template};
-use config::{Entry, Field, Key, Origin, Problem, Sink, Source, Table, Val, key};
+use config::types::{Type, either, text, texts};
+use config::{Entry, Field, Keys, Origin, Problem, Sink, Source, Table, Val, keys};
 
-pub(crate) const KEYS: &[Key] = &[
-    key(
-        "file",
-        "the Compose file or its folder, relative to the workload file; several files are merged as Compose does it",
-        || json!({ "anyOf": [text_schema(), names_schema()] }),
-    ),
-    key("store", "the services that get clients (default: the most that are alike)", names_schema),
-    key(
-        "skip",
-        "the services that are not started (default: ready-made dashboards and proxies that no started service names)",
-        names_schema,
-    ),
-    key("jobs", "further services that may end, and that no fault hits", names_schema),
-    key(
-        "port",
-        "the port at which the store's services take clients (default: the workload's, or the one that answers)",
-        || json!({ "type": "integer", "minimum": 1, "maximum": 65535 }),
-    ),
-    key(
-        "accept",
-        "keys of the file that are ignored, and cannot be the reason for a violation",
-        names_schema,
-    ),
-];
+keys! {
+    pub(crate) struct ComposeKeys in "[compose]" {
+        /// the Compose file or its folder, relative to the workload file; several files are merged as Compose does it
+        "file" files: Vec<PathBuf> = files().required("file = \"compose.yaml\"");
+        /// the services that get clients (default: the most that are alike)
+        "store" store: Option<Vec<String>> = texts();
+        /// the services that are not started (default: ready-made dashboards and proxies that no started service names)
+        "skip" skip: Option<Vec<String>> = texts();
+        /// further services that may end, and that no fault hits
+        "jobs" jobs: Option<Vec<String>> = texts();
+        /// the port at which the store's services take clients (default: the workload's, or the one that answers)
+        "port" port: Option<u16> = provision::port();
+        /// keys of the file that are ignored, and cannot be the reason for a violation
+        "accept" accept: Vec<String> = texts().or_empty();
+    }
+}
 
 /// The keys of `[cluster]` that, like those of an image, say how nodes are started, which is now the business of the Compose file.
 const REPLACED: &str = "nodes command env port ports same-port find-port host-network copy files cwd after ready restart stop-within names only absent doubts";
@@ -78,21 +69,15 @@ pub(crate) fn apply(
     let Some(at) = root.entries.iter().position(|entry| entry.key == "compose") else {
         return Ok(Vec::new());
     };
-    let (entry, sink) = (root.entries.remove(at), Sink::new(source));
-    let notes =
-        replace_nodes(root, &Field { path: entry.key.clone(), node: &entry.node, sink: &sink }, workload_dir);
+    let (entry, sink) = (root.entries.remove(at), Sink::in_folder(source, workload_dir));
+    let notes = replace_nodes(root, &Field { path: entry.key.clone(), node: &entry.node, sink: &sink });
     sink.finish(notes).map_err(|problems| problems.list)
 }
 
-fn replace_nodes(root: &mut Table, field: &Field<'_>, workload_dir: &Path) -> Option<Vec<String>> {
-    let section = field.section("[compose]", KEYS)?;
-    let file = section.required("file", "file = \"compose.yaml\"")?;
-    let port =
-        section.field("port").map_or(Some(None), |port| port.whole(1..=65535).map(|port| Some(port as u16)));
-    let [store, skip, jobs, accept] = ["store", "skip", "jobs", "accept"].map(|key| texts(&section, key));
-    let (files, accept) = (files(&file, workload_dir)?, accept?.unwrap_or_default());
-    let choices =
-        Choices { store: store?, skip: skip?, jobs: jobs?, accept, port: port?, ..of_workload(root) };
+fn replace_nodes(root: &mut Table, field: &Field<'_>) -> Option<Vec<String>> {
+    let ComposeKeys { files, store, skip, jobs, port, accept } = ComposeKeys::table().decode(field)?;
+    let file = field.get("file")?;
+    let choices = Choices { store, skip, jobs, accept, port, ..of_workload(root) };
     let translate = || {
         let (project, warnings) = images::compose::read(&files)?;
         let plan = services::of(&project, &choices)?;
@@ -144,7 +129,7 @@ fn keep_commands(root: &mut Table) -> Vec<Entry> {
         let _ = config::unset(root, "needs");
     }
     let Some(cluster) = root.table_mut("cluster") else { return Vec::new() };
-    cluster.fill(&[key("env", "", text_schema).or("{}")]);
+    cluster.or_insert("env", "{}");
     cluster
         .table_mut("files")
         .into_iter()
@@ -153,23 +138,23 @@ fn keep_commands(root: &mut Table) -> Vec<Entry> {
     env.into_iter().chain(cluster.get("files").cloned()).collect()
 }
 
-fn files(field: &Field<'_>, workload_dir: &Path) -> Option<Vec<PathBuf>> {
-    let items = if let Val::List(_) = field.node.val { field.items("files")? } else { vec![field.clone()] };
-    let mut files = Vec::new();
-    for item in &items {
-        let path = workload_dir.join(item.text()?);
-        let found = if path.is_dir() { images::compose::files_in(&path) } else { vec![path.clone()] };
-        if !found.first().is_some_and(|file| file.is_file()) {
-            let expected =
-                format!("expected a file, or a folder with {}", config::list(&images::compose::NAMES, "or"));
-            return item.refuse(format!("names no Compose file: {}", path.display()), expected);
-        }
-        files.extend(found);
+fn files() -> Type<Vec<PathBuf>> {
+    let several = text().and_then(files_at).list("files").and_then(|files, field| match files.is_empty() {
+        true => field.refuse("is empty", "expected a Compose file"),
+        false => Some(files.concat()),
+    });
+    either(|val| !val.is_list(), text().and_then(files_at), several)
+}
+
+fn files_at(name: String, field: &Field<'_>) -> Option<Vec<PathBuf>> {
+    let path = field.sink.folder.join(name);
+    let found = if path.is_dir() { images::compose::files_in(&path) } else { vec![path.clone()] };
+    if !found.first().is_some_and(|file| file.is_file()) {
+        let expected =
+            format!("expected a file, or a folder with {}", config::list(&images::compose::NAMES, "or"));
+        return field.refuse(format!("names no Compose file: {}", path.display()), expected);
     }
-    if files.is_empty() {
-        field.fail("is empty", "expected a Compose file");
-    }
-    Some(files).filter(|files| !files.is_empty())
+    Some(found)
 }
 
 /// Puts the tables of `new` in the place of the workload's nodes.

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use serde_json::{Value as Json, json};
 
-use super::kinds::{Draw, FAULTS, Fault, FaultKind, duration_schema, find, ring_or_bridge};
+use super::kinds::{Draw, FAULTS, Fault, FaultKind, find, ring_or_bridge};
 use super::occurrence::Occurrence;
 use super::pending::When;
 use super::roles::Role;
@@ -14,6 +14,7 @@ use super::roster::Roster;
 use super::schedule::{self, MAX_SCHEDULED, number};
 use super::target::{self, Target, minority};
 use super::{Demand, ScheduledFault, Work, members};
+use config::types::duration_schema;
 use config::units::show_duration;
 use config::{Field, Key, Val, key, list};
 use histories::history::{Harm, Maintenance};

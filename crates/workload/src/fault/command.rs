@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use serde_json::{Value as Json, json};
 
-use super::duration::duration_schema;
+use config::types::duration_schema;
 use config::units::show_duration;
 use config::{Field, Key, Section, key};
 

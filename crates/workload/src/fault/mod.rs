@@ -9,7 +9,6 @@ pub mod chaos;
 pub mod command;
 mod demand;
 pub mod draw;
-mod duration;
 pub mod files;
 pub mod fold;
 pub mod kinds;

@@ -6,12 +6,13 @@ use std::time::Duration;
 
 use serde_json::{Value as Json, json};
 
-use super::kinds::{Draw, FAULTS, Fault, FaultKind, duration_schema};
+use super::kinds::{Draw, FAULTS, Fault, FaultKind};
 use super::occurrence::Occurrence;
 use super::roles::Role;
 use super::roster::Roster;
 use super::when::When;
 use super::{Demand, ScheduledFault, Work, members};
+use config::types::duration_schema;
 use config::units::show_duration;
 use config::{Field, Key, Section, key, list};
 use histories::history::Harm;

@@ -10,7 +10,6 @@ use std::sync::Arc;
 
 use minijinja::Value;
 
-use super::vars::text_of;
 use super::{Overrides, WorkloadErrors, template};
 use config::built_in::{self, PARTS};
 use config::{Field, Node, Sink, Source, Table, Val, did_you_mean};
@@ -74,9 +73,7 @@ impl Reader<'_> {
     fn whole(&mut self, mut table: Table, folder: &Path) -> Table {
         let Some(place) = table.entries.iter().position(|entry| entry.key == KEY) else { return table };
         for entry in table.table("vars").into_iter().flat_map(|vars| &vars.entries) {
-            self.vars
-                .entry(entry.key.clone())
-                .or_insert_with(|| text_of(&entry.node.val).unwrap_or_default());
+            self.vars.entry(entry.key.clone()).or_insert_with(|| entry.node.val.scalar().unwrap_or_default());
         }
         let node = table.entries.remove(place).node;
         let field = Field { path: KEY.to_owned(), node: &node, sink: self.sink };

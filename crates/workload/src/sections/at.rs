@@ -2,9 +2,10 @@
 
 use std::net::Ipv6Addr;
 
-use serde_json::{Value as Json, json};
+use serde_json::json;
 
-use super::{image, plain_name_schema};
+use super::{by_plain_name, image};
+use config::types::Type;
 use config::{Entry, Field, Node, Table, Val};
 
 /// The keys of `[cluster]` that concern only nodes which the harness starts, besides those of an image.
@@ -25,11 +26,6 @@ const OF_STARTED_NODES: [&str; 12] = [
 
 /// The longest host name (RFC 1035).
 const MAX_HOST_BYTES: usize = 253;
-
-pub(crate) fn schema() -> Json {
-    json!({ "type": "object", "minProperties": 1, "propertyNames": plain_name_schema(),
-        "additionalProperties": { "type": "string", "pattern": ":[0-9]+$" } })
-}
 
 /// Puts the ids of `cluster.at` in the place of the nodes, and removes what would start these. Returns whether there is that key.
 pub(crate) fn replace_nodes(root: &mut Table) -> bool {
@@ -54,24 +50,24 @@ pub(crate) fn replace_nodes(root: &mut Table) -> bool {
     true
 }
 
-/// Reads `at`: the host and the port of each node.
-pub(crate) fn addresses(field: &Field<'_>) -> Option<Vec<(String, u16)>> {
-    let entries = field.entries("a table such as { A = \"host:port\" }")?;
-    let mut all = Vec::new();
-    for (_, field) in &entries {
-        let Some(text) = field.text() else { continue };
-        match address(text) {
+/// The host and the port of each node.
+pub(super) fn addresses() -> Type<Vec<(String, u16)>> {
+    let decode = |table: &Field<'_>| {
+        let mut all = Vec::new();
+        let add = |_, field: &Field<'_>| match address(field.text()?) {
             Some(address) if all.contains(&address) => {
-                field.fail("is the address of another node too", "expected each node once");
+                field.refuse("is the address of another node too", "expected each node once")
             }
-            Some(address) => all.push(address),
-            None => field.fail(
-                format!("is {text:?}"),
+            Some(address) => Some(all.push_mut(address).clone()),
+            None => field.refuse(
+                format!("is {:?}", field.text()?),
                 "expected host:port, such as db1:5432, 10.0.0.7:2379 or [::1]:6379",
             ),
-        }
-    }
-    (all.len() == entries.len()).then_some(all)
+        };
+        table.each_entry::<_, Vec<_>>("a table such as { A = \"host:port\" }", add).and(Some(all))
+    };
+    let schema = || by_plain_name(json!({ "type": "string", "pattern": ":[0-9]+$" }));
+    Type::new(schema, decode).with(json!({ "minProperties": 1 }))
 }
 
 /// Hosts become words of the user's commands, so nothing passes that a shell or a program would interpret.

@@ -5,66 +5,44 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
-use serde_json::{Value as Json, json};
+use serde_json::Value as Json;
 
-use super::{program, text_schema, truth_schema, whole_schema};
-use crate::ClientSpec;
-use crate::fault::kinds::duration_schema;
+use super::{program, with_either};
+use crate::{ClientProgram, ClientSpec};
 use clients::client::program::JSON_LINES;
 use clients::client::{Protocol, maelstrom, protocol::BUILT_IN};
-use config::{Field, Key, Section, Val, built_in, key, nearest, table_schema};
+use config::types::{duration, text, truth, whole};
+use config::units::{HOUR, MS, SECOND};
+use config::{Field, Keys, Section, built_in, did_you_mean, keys};
 
-pub(crate) const KEYS: &[Key] = &[
-    key(
-        "protocol",
-        "a built-in protocol, `maelstrom`, `json-lines` for a node that reads the requests of a client program by itself, or the path of a protocol file, relative to the workload file; either this or `command` is required",
-        text_schema,
-    ),
-    key(
-        "command",
-        "a client program, which performs the operations through your own driver: a command line, in which `[vars]` may be used",
-        text_schema,
-    ),
-    key("shared", "one process of the client program serves all clients (default: false)", truth_schema),
-    key(
-        "failover",
-        "the client program's driver chooses the node by itself, so that operations are not attributed to nodes (default: false)",
-        truth_schema,
-    ),
-    key(
-        "ready",
-        "the client program answers `ready`; otherwise a node is ready once its port is open (default: false)",
-        truth_schema,
-    ),
-    key(
-        "timeout",
-        "how long a client waits for a response; after that the outcome of a write is unknown",
-        duration_schema,
-    )
-    .or("1s"),
-    key(
-        "max-in-flight",
-        "the most requests that are open at one node at a time; further ones wait in the harness. It protects \
-         servers with a short queue of connections, such as Python's `http.server` with 5. Requests for a \
-         node's role do not count (default: no limit)",
-        || whole_schema(1, 10_000),
-    ),
-    key(
-        "version",
-        "the names of a version's timestamp and origin in answers, such as \"clock of node\" (default: detected)",
-        text_schema,
-    ),
-    key(
-        "probe",
-        "how often each node is asked for its role and term (default: every 100ms if the workload depends on it)",
-        duration_schema,
-    ),
-];
+keys! {
+    pub(crate) struct ClientKeys in "[client]" {
+        /// a built-in protocol, `maelstrom`, `json-lines` for a node that reads the requests of a client program by itself, or
+        /// the path of a protocol file, relative to the workload file; either this or `command` is required
+        "protocol" = text();
+        /// a client program, which performs the operations through your own driver: a command line, in which `[vars]` may be used
+        "command" = text();
+        /// one process of the client program serves all clients
+        "shared" shared: bool = truth().or(false);
+        /// the client program's driver chooses the node by itself, so that operations are not attributed to nodes
+        "failover" failover: bool = truth().or(false);
+        /// the client program answers `ready`; otherwise a node is ready once its port is open
+        "ready" ready: bool = truth().or(false);
+        /// how long a client waits for a response; after that the outcome of a write is unknown
+        "timeout" timeout: Duration = duration(MS..=HOUR).or("1s");
+        /// the most requests that are open at one node at a time; further ones wait in the harness. It protects servers with a
+        /// short queue of connections, such as Python's `http.server` with 5. Requests for a node's role do not count
+        /// (default: no limit)
+        "max-in-flight" max_in_flight: Option<u32> = whole(1..=10_000_u32);
+        /// the names of a version's timestamp and origin in answers, such as "clock of node" (default: detected)
+        "version" version: Vec<String> = text().and_then(version).or_empty();
+        /// how often each node is asked for its role and term (default: every 100ms if the workload depends on it)
+        "probe" probe: Option<Duration> = duration(10 * MS..=60 * SECOND);
+    }
+}
 
 pub(crate) fn schema() -> Json {
-    let mut table = table_schema(KEYS, &[]);
-    table["oneOf"] = json!([{ "required": ["protocol"] }, { "required": ["command"] }]);
-    table
+    with_either(ClientKeys::schema(), "protocol", "command")
 }
 
 /// Reads `[client]` and loads its protocol. A client program has none yet, and neither have libraries and Maelstrom's nodes, as
@@ -72,53 +50,45 @@ pub(crate) fn schema() -> Json {
 pub(crate) fn client(
     section: &Section<'_>,
     vars: Option<&BTreeMap<String, String>>,
-    workload_dir: &Path,
 ) -> Option<(ClientSpec, Option<Arc<Protocol>>)> {
-    let command = section.field("command");
-    let named = command.is_none().then(|| {
-        for field in program::OWN_KEYS.into_iter().filter_map(|key| section.field(key)) {
-            field.fail("is for a client program", "expected `command` instead of `protocol`");
-        }
-        let example = "protocol = \"lab2\", or a client program: command = \"python3 client.py\"";
-        let field = section.required("protocol", example)?;
-        (![maelstrom::NAME, JSON_LINES].contains(&field.text()?)).then(|| protocol(&field, workload_dir))?
-    });
-    let range = Duration::from_millis(1)..=Duration::from_secs(3600);
-    let timeout = section.field("timeout").and_then(|field| field.duration(range));
-    let max_in_flight = section.field("max-in-flight").and_then(|field| field.whole(1..=10_000));
-    let range = Duration::from_millis(10)..=Duration::from_secs(60);
-    let probe = section.field("probe").and_then(|field| field.duration(range));
-    let version = section.field("version").and_then(|field| version(&field)).unwrap_or_default();
-    // An error was reported for each `None`. The defaults allow the rest of the file to be validated.
-    let spec = ClientSpec {
+    let ClientKeys { shared, failover, ready, timeout, max_in_flight, version, probe } =
+        ClientKeys::read_leniently(section)?;
+    let mut spec = ClientSpec {
         protocol: String::new(),
         program: None,
         maelstrom: None,
-        timeout: timeout.unwrap_or_default(),
-        max_in_flight: max_in_flight.and_then(|limit| u32::try_from(limit).ok()),
+        timeout,
+        max_in_flight,
         version,
         probe,
     };
-    if let Some(command) = command {
-        let program = program::program(section, &command, vars, workload_dir)?;
-        return Some((ClientSpec { program: Some(program), ..spec }, None));
-    }
-    if section.field("protocol").is_some_and(|field| is_maelstrom(&field.node.val)) {
-        for field in ["probe", "version"].into_iter().filter_map(|key| section.field(key)) {
-            field.fail("has no meaning in Maelstrom's protocol", "expected another `protocol`");
+    if let Some(command) = section.field("command") {
+        for key in ["protocol", "version"] {
+            let expected = format!("expected one of them: `--unset client.{key}` removes this one");
+            section.reject(key, "does not go with `client.command`", expected);
         }
-        return Some((ClientSpec { protocol: maelstrom::NAME.to_owned(), ..spec }, None));
+        let (argv, built_in) = program::words(&command, vars?)?;
+        spec.program = Some(ClientProgram { argv, built_in, shared, failover, ready });
+        return Some((spec, None));
     }
-    if section.field("protocol").is_some_and(|field| is_library(&field.node.val)) {
-        if let Some(field) = section.field("version") {
-            field.fail(
-                "has no meaning in the protocol json-lines",
-                "expected a `version` in the node's answers",
-            );
+    for key in ["shared", "failover", "ready"] {
+        section.reject(key, "is for a client program", "expected `command` instead of `protocol`");
+    }
+    let example = "protocol = \"lab2\", or a client program: command = \"python3 client.py\"";
+    let field = section.required("protocol", example)?;
+    spec.protocol = field.text()?.to_owned();
+    if spec.protocol == maelstrom::NAME {
+        for key in ["probe", "version"] {
+            section.reject(key, "has no meaning in Maelstrom's protocol", "expected another `protocol`");
         }
-        return Some((ClientSpec { protocol: JSON_LINES.to_owned(), ..spec }, None));
+        return Some((spec, None));
     }
-    let (name, protocol) = named.flatten()?;
+    if spec.is_library() {
+        let expected = "expected a `version` in the node's answers";
+        section.reject("version", "has no meaning in the protocol json-lines", expected);
+        return Some((spec, None));
+    }
+    let (name, protocol) = protocol(&field)?;
     if let (Some(field), false) = (section.field("probe"), protocol.has("status")) {
         let title =
             format!("needs a status request, which the protocol {:?} does not define", protocol.name());
@@ -134,16 +104,6 @@ pub(crate) fn client(
     Some((ClientSpec { protocol: name, ..spec }, Some(protocol)))
 }
 
-/// Whether this value of `protocol` is Maelstrom's.
-pub(crate) fn is_maelstrom(protocol: &Val) -> bool {
-    matches!(protocol, Val::Text(name) if name == maelstrom::NAME)
-}
-
-/// Whether this value of `protocol` says that the nodes read the requests of a client program by themselves.
-pub(crate) fn is_library(protocol: &Val) -> bool {
-    matches!(protocol, Val::Text(name) if name == JSON_LINES)
-}
-
 /// The default period of status probes if a fault waits for a moment of an election.
 pub const ELECTION_PROBE: Duration = Duration::from_millis(20);
 
@@ -151,10 +111,10 @@ pub const ELECTION_PROBE: Duration = Duration::from_millis(20);
 pub(crate) const DEFAULT_PROBE: Duration = Duration::from_millis(100);
 
 /// Separates the names of a timestamp and its origin.
-pub(crate) const OF: &str = " of ";
+const OF: &str = " of ";
 
-fn version(field: &Field<'_>) -> Option<Vec<String>> {
-    let names: Vec<String> = field.text()?.split(OF).map(|name| name.trim().to_owned()).collect();
+fn version(text: String, field: &Field<'_>) -> Option<Vec<String>> {
+    let names: Vec<String> = text.split(OF).map(|name| name.trim().to_owned()).collect();
     if names.len() > 2 || names.iter().any(|name| name.is_empty() || name.contains(char::is_whitespace)) {
         let title = format!("is {:?}", names.join(OF));
         return field
@@ -169,8 +129,8 @@ pub(crate) fn stand_in(protocol: &str, workload_dir: &Path) -> Option<&'static s
     built_in::instead_of(&path)?.0.strip_prefix(built_in::PROTOCOLS)
 }
 
-fn protocol(field: &Field<'_>, workload_dir: &Path) -> Option<(String, Arc<Protocol>)> {
-    let name = field.text()?;
+fn protocol(field: &Field<'_>) -> Option<(String, Arc<Protocol>)> {
+    let (name, workload_dir) = (field.text()?, field.sink.folder);
     let name = stand_in(name, workload_dir).unwrap_or(name);
     let is_path = Protocol::is_path(name);
     if is_path && !workload_dir.join(name).is_file() {
@@ -182,8 +142,7 @@ fn protocol(field: &Field<'_>, workload_dir: &Path) -> Option<(String, Arc<Proto
     if !is_path && !names.contains(&name) {
         let title = format!("names an unknown protocol: {name:?}");
         let fallback = format!("expected {} or the path of a protocol file", names.join(", "));
-        let label = nearest(name, names).map_or(fallback, |near| format!("did you mean `{near}`?"));
-        return field.refuse(title, label);
+        return field.refuse(title, did_you_mean(name, names, &fallback));
     }
     match Protocol::load(name, workload_dir) {
         Ok(protocol) => Some((name.to_owned(), protocol)),

@@ -2,40 +2,39 @@
 
 use serde_json::{Value as Json, json};
 
-use super::{or_default, truth_schema};
-use config::{Field, Key, Origin, Section, Val, did_you_mean, key, list, table_schema};
+use config::types::{by_hand, truth};
+use config::{Field, Keys, Origin, Section, Val, did_you_mean, keys, list};
 use loads::Load;
 use loads::custom::{self, Declaration, Draw, MAX_DECLARATION_BYTES, MAX_DEPTH, MAX_OPERATIONS, Operation};
 
-pub(super) const KEYS: &[Key] = &[
-    key(
-        "operations",
-        "in a custom load, a table for each operation that differs from the default: a key, a unique number as input, and \
-         it changes something",
-        || json!({ "type": "object", "propertyNames": name_schema(), "additionalProperties": table_schema(OF_ONE, &[]) }),
-    ),
-    key(
-        "setup",
-        "in a custom load, the operations before the clients begin, in order: each once, or once for each key if it has one",
-        names_schema,
-    ),
-    key("final", "in a custom load, the same after the faults are healed, at each node", names_schema),
-];
+keys! {
+    pub(super) struct CustomKeys {
+        /// in a custom load, a table for each operation that differs from the default: a key, a unique number as input, and
+        /// it changes something
+        "operations" = by_hand(|| {
+            json!({ "type": "object", "propertyNames": name_schema(), "additionalProperties": OperationKeys::schema() })
+        });
+        /// in a custom load, the operations before the clients begin, in order: each once, or once for each key if it has one
+        "setup" = by_hand(name_schema).list("operations");
+        /// in a custom load, the same after the faults are healed, at each node
+        "final" = by_hand(name_schema).list("operations");
+    }
+}
 
-const OF_ONE: &[Key] = &[
-    key(
-        "input",
-        "how its input is chosen: `\"unique\"`, `\"key\"`, `\"none\"`, `{ between = [1, 9] }`, `{ one-of = [\"a\", \"b\"] }`, `{ constant = 5 }`, \
-         `{ input-of = \"NAME\" }`, `{ output-of = \"NAME\" }`, or a table or list of these (default unique; none if it is `read-only`)",
-        || json!({ "anyOf": [{ "enum": WORDS }, { "type": "object", "minProperties": 1 }, { "type": "array", "minItems": 1 }] }),
-    ),
-    key("key", "whether it has a key (default true)", truth_schema),
-    key(
-        "read-only",
-        "whether it changes nothing, so that it has failed if it gets no answer (default false)",
-        truth_schema,
-    ),
-];
+keys! {
+    struct OperationKeys {
+        /// how its input is chosen: `"unique"`, `"key"`, `"none"`, `{ between = [1, 9] }`, `{ one-of = ["a", "b"] }`,
+        /// `{ constant = 5 }`, `{ input-of = "NAME" }`, `{ output-of = "NAME" }`, or a table or list of these
+        /// (default unique; none if it is `read-only`)
+        "input" = by_hand(|| {
+            json!({ "anyOf": [{ "enum": WORDS }, { "type": "object", "minProperties": 1 }, { "type": "array", "minItems": 1 }] })
+        });
+        /// whether it has a key
+        "key" has_key: bool = truth().or(true);
+        /// whether it changes nothing, so that it has failed if it gets no answer
+        "read-only" read_only: bool = truth().or(false);
+    }
+}
 
 const WORDS: [&str; 3] = ["unique", "key", "none"];
 const WAYS: [&str; 5] = ["between", "one-of", "constant", "input-of", "output-of"];
@@ -44,10 +43,6 @@ const EXPECTED: &str = "expected \"unique\", \"key\", \"none\", { between = [1, 
 
 pub(super) fn name_schema() -> Json {
     json!({ "type": "string", "pattern": "^[A-Za-z][A-Za-z0-9_-]{0,39}$" })
-}
-
-fn names_schema() -> Json {
-    json!({ "type": "array", "items": name_schema() })
 }
 
 /// The load that `[load]` declares.
@@ -114,18 +109,17 @@ fn names(declared: &Declaration) -> impl Iterator<Item = &str> {
 type Source<'a> = (Draw, Field<'a>);
 
 fn operation<'a>(name: &str, field: &Field<'a>, sources: &mut Vec<Source<'a>>) -> Option<Operation> {
-    let table = field.section(&format!("[{}]", field.path), OF_ONE)?;
-    let has_key = or_default(table.field("key"), true, |field| field.truth());
-    let read_only = or_default(table.field("read-only"), false, |field| field.truth());
-    let usual = if read_only == Some(true) { Draw::None } else { Draw::Unique };
+    let table = field.section(&format!("[{}]", field.path), OperationKeys::keys())?;
+    let OperationKeys { has_key, read_only } = OperationKeys::read_leniently(&table)?;
     let input = match table.field("input") {
-        None => usual,
+        None if read_only => Draw::None,
+        None => Draw::Unique,
         Some(field) if custom::is_too_deep(&json(&field)?) => {
             return field.refuse("is nested too deeply", format!("expected at most {MAX_DEPTH} levels"));
         }
         Some(field) => draw(&field, sources)?,
     };
-    Some(Operation { name: name.to_owned(), has_key: has_key?, read_only: read_only?, input })
+    Some(Operation { name: name.to_owned(), has_key, read_only, input })
 }
 
 /// A bare value is not taken for a constant: then `{ betwen = [1, 9] }` would be a valid table.

@@ -1,60 +1,51 @@
 //! `forbid-in-log`: what nodes must not print or log.
 
 use regex::Regex;
-use serde_json::{Value as Json, json};
+use serde_json::json;
 
-use super::{text_schema, truth_schema};
-use crate::LogRule;
 use crate::fault::files::FilePattern;
 use cluster::Pattern;
-use config::{Field, Key, Val, key, table_schema};
+use config::types::{Type, either, text, truth};
+use config::{Field, Keys, keys};
 
-const KEYS: &[Key] = &[
-    key("pattern", "the regular expression", text_schema),
-    key(
-        "except",
-        "one or several; a line that matches one of them is allowed",
-        || json!({ "anyOf": [text_schema(), { "type": "array", "items": text_schema() }] }),
-    ),
-    key(
-        "file",
-        "a pattern for the end of the path of the node's files that are searched in place of its output",
-        text_schema,
-    ),
-    key("optional", "whether the run also counts if no node has such a file (default false)", truth_schema),
-];
-
-pub(super) fn schema() -> Json {
-    json!({ "type": "array", "items": { "anyOf": [{ "type": "string", "minLength": 1 }, table_schema(KEYS, &["pattern"])] } })
+/// One entry of `forbid-in-log`.
+#[derive(Clone, Debug)]
+pub struct LogRule {
+    pub pattern: Pattern,
+    /// `None`: it is for the node's output.
+    pub file: Option<FilePattern>,
+    /// Whether there need not be such a file.
+    pub is_optional: bool,
 }
 
-pub(super) fn rules(field: &Field<'_>) -> Option<Vec<LogRule>> {
-    Some(field.items("regular expressions")?.iter().filter_map(rule).collect())
-}
-
-fn rule(item: &Field<'_>) -> Option<LogRule> {
-    if !matches!(item.node.val, Val::Table(_)) {
-        return Some(LogRule {
-            pattern: Pattern { regex: regex(item)?, except: Vec::new() },
-            file: None,
-            is_optional: false,
-        });
+keys! {
+    struct RuleKeys {
+        /// the regular expression
+        "pattern" pattern: Regex = regex().required("pattern = \"^panic:\"");
+        /// one or several; a line that matches one of them is allowed
+        "except" except: Vec<Regex> =
+            either(|val| !val.is_list(), regex().map(|one| vec![one]), regex().list("regular expressions")).or_empty();
+        /// a pattern for the end of the path of the node's files that are searched in place of its output
+        "file" file: Option<FilePattern> = text().and_then(|_, field| FilePattern::decode(field));
+        /// whether the run also counts if no node has such a file
+        "optional" is_optional: bool = truth().or(false);
     }
-    let section = item.section(&item.path, KEYS)?;
-    let except = section.field("except").into_iter().flat_map(|field| match field.node.val {
-        Val::List(_) => field.items("regular expressions").unwrap_or_default(),
-        _ => vec![field],
-    });
-    let except = except.filter_map(|field| regex(&field)).collect();
-    Some(LogRule {
-        file: section.field("file").and_then(|field| FilePattern::decode(&field)),
-        is_optional: section.field("optional").and_then(|field| field.truth()).unwrap_or_default(),
-        pattern: Pattern { regex: regex(&section.required("pattern", "pattern = \"^panic:\"")?)?, except },
+}
+
+pub(super) fn rule() -> Type<LogRule> {
+    let short =
+        regex().map(|pattern| RuleKeys { pattern, except: Vec::new(), file: None, is_optional: false });
+    either(|val| !val.is_table(), short, RuleKeys::table()).map(|keys| {
+        let RuleKeys { pattern: regex, except, file, is_optional } = keys;
+        LogRule { pattern: Pattern { regex, except }, file, is_optional }
     })
 }
 
-fn regex(item: &Field<'_>) -> Option<Regex> {
-    let source = item.text()?;
+fn regex() -> Type<Regex> {
+    text().with(json!({ "minLength": 1 })).and_then(compile)
+}
+
+fn compile(source: String, item: &Field<'_>) -> Option<Regex> {
     if source.is_empty() {
         item.fail("is empty, and so matches every line", "expected a regular expression such as \"^panic:\"");
     }
@@ -67,5 +58,5 @@ fn regex(item: &Field<'_>) -> Option<Regex> {
             .then(|| "an exception is written { pattern = \"…\", except = \"…\" }".to_owned());
         item.fail_help("is not a regular expression", reason, help);
     };
-    Regex::new(source).map_err(refuse).ok()
+    Regex::new(&source).map_err(refuse).ok()
 }

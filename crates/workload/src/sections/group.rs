@@ -1,16 +1,14 @@
 //! `[[group]]`: further nodes, which have their own command and files.
 
 use std::collections::BTreeMap;
-use std::path::Path;
 
-use serde_json::Value as Json;
-use serde_json::json;
-
-use super::{cluster, is_plain_name, plain_name_schema, truth_schema};
+use super::cluster::{self, LimitKeys};
+use super::{is_plain_name, plain_name};
 use crate::fault::roster::{CLUSTER, Roster};
 use crate::fault::target::WORDS;
-use crate::{Group, Layout};
-use config::{Field, Key, Section, Table, Val, did_you_mean, key, list, table_schema};
+use crate::{ClusterSpec, Group, Layout};
+use config::types::truth;
+use config::{Field, Key, Keys, Section, Table, Val, did_you_mean, keys, list};
 
 /// The keys of `[cluster]` that concern a node, besides those of an image.
 const OF_NODES: [&str; 19] = [
@@ -37,24 +35,22 @@ const OF_NODES: [&str; 19] = [
 /// Those of them that a group takes from `[cluster]` unless it has its own.
 const INHERITED: [&str; 2] = ["ready-within", "limits"];
 
-const OWN_KEYS: &[Key] = &[
-    key("name", "its name as a target of faults, and in `groups` of templates", plain_name_schema),
-    key("clients", "whether its nodes get operations and are replicas (default true)", truth_schema),
-    key(
-        "shard",
-        "whether its nodes hold a part of the data, so that they need to agree only with each other (default false)",
-        truth_schema,
-    ),
-];
+const EXAMPLE: &str = "name = \"dashboard\"";
 
-fn keys() -> Vec<Key> {
-    let of_nodes =
-        cluster::KEYS.iter().filter(|key| OF_NODES.contains(&key.name) || super::image::has_key(key.name));
-    OWN_KEYS.iter().chain(of_nodes).cloned().collect()
+keys! {
+    struct GroupKeys {
+        /// its name as a target of faults, and in `groups` of templates
+        "name" = plain_name().required(EXAMPLE);
+        /// whether its nodes get operations and are replicas
+        "clients" has_clients: bool = truth().or(true);
+        /// whether its nodes hold a part of the data, so that they need to agree only with each other
+        "shard" is_shard: bool = truth().or(false);
+    }
 }
 
-pub(crate) fn schema() -> Json {
-    json!({ "type": "array", "items": table_schema(&keys(), &["name", "nodes"]) })
+pub(crate) fn keys() -> Vec<Key> {
+    let is_of_nodes = |key: &&Key| OF_NODES.contains(&key.name) || super::image::has_key(key.name);
+    GroupKeys::keys().iter().chain(ClusterSpec::keys().iter().filter(is_of_nodes)).cloned().collect()
 }
 
 /// Gives each group and each job the defaults that it takes from `[cluster]`.
@@ -71,7 +67,7 @@ pub(crate) fn fill(root: &mut Table) {
                     group.entries.push(entry.clone());
                 }
             }
-            group.table_mut("limits").into_iter().for_each(|limits| limits.fill(cluster::LIMITS));
+            group.table_mut("limits").into_iter().for_each(|limits| limits.fill(LimitKeys::keys()));
         }
     }
 }
@@ -80,18 +76,14 @@ pub(crate) fn fill(root: &mut Table) {
 pub(crate) fn groups<'a>(
     field: &Field<'a>,
     nodes: &[String],
-    workload_dir: &Path,
     vars: Option<&BTreeMap<String, String>>,
 ) -> Option<Vec<(Group, Section<'a>)>> {
-    let Val::List(_) = field.node.val else {
-        return field.wrong_type("[[group]]: a table in double brackets");
-    };
     let (mut names, mut count) = (nodes.to_vec(), nodes.len());
-    let mut group = |item: &Field<'a>| {
+    let group = |item: &Field<'a>| {
         let section = item.section("[[group]]", &keys())?;
         let own = cluster::nodes(&section);
-        let spec = cluster::cluster(&section, own.clone(), workload_dir, vars);
-        let name = section.required("name", "name = \"dashboard\"")?;
+        let spec = cluster::cluster(&section, own.clone(), vars);
+        let name = section.required("name", EXAMPLE)?;
         let ids = section.field("nodes").filter(|_| own.is_some()).and_then(|field| field.items("node ids"));
         // A group of one node may be called as that node is.
         let is_of_its_node = own.as_deref().zip(name.text()).is_some_and(|(own, name)| own == [name]);
@@ -118,16 +110,13 @@ pub(crate) fn groups<'a>(
             );
             return None;
         }
-        let truth = |name, default| section.field(name).map_or(Some(default), |field| field.truth());
-        let (has_clients, is_shard) = (truth("clients", true)?, truth("shard", false)?);
-        if let Some(shard) = section.field("shard").filter(|_| is_shard && !has_clients) {
-            shard.fail("is for nodes that can be read", "expected clients = true");
+        let GroupKeys { has_clients, is_shard } = GroupKeys::read(&section)?;
+        if is_shard && !has_clients {
+            section.reject("shard", "is for nodes that can be read", "expected clients = true");
         }
         Some((Group { name: name.text()?.to_owned(), spec: spec?, has_clients, is_shard }, section))
     };
-    // Collected twice, so that the errors of all groups are reported.
-    let groups: Vec<_> = field.items("tables")?.iter().map(&mut group).collect();
-    let mut groups: Vec<_> = groups.into_iter().collect::<Option<_>>()?;
+    let mut groups = field.each_table(group)?;
     groups.sort_by_key(|(group, _)| !group.has_clients);
     Some(groups)
 }

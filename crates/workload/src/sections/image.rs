@@ -1,58 +1,113 @@
 //! The keys of `[cluster]` for nodes that run in an image.
 
+use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
 use cluster::Signal;
 use images::{Build, Image, Source};
-use serde_json::{Value as Json, json};
+use network::machine::Wiring;
 
-use super::volumes::{place, split, volumes};
-use super::{names_schema, text_schema};
+use super::networks;
+use super::provision::env;
+use super::volumes::{self, place, split};
 use crate::container::{Container, Content, Hook, Volume};
 use crate::template;
-use crate::vars::text_of;
-use config::{Field, Key, Section, Val, key, table_schema};
+use config::types::{Type, either, text, texts, truth};
+use config::{Field, Keys, Section, Val, keys};
 
-/// The keys that mean nothing without an image.
-const NEED_AN_IMAGE: [&str; 12] = [
-    "entrypoint",
-    "user",
-    "workdir",
-    "volumes",
-    "read-only",
-    "unset-env",
-    "networks",
-    "published",
-    "extra-hosts",
-    "stop-signal",
-    "post-start",
-    "pre-stop",
-];
+keys! {
+    pub(super) struct ImageKeys {
+        /// an image in which the nodes run: its name for podman or Docker, or the path of a file that `save` has written
+        "image" = text();
+        /// a folder with a Dockerfile, relative to the workload file, in whose image the nodes run; or a table with
+        /// `context`, `dockerfile`, `args` and `target`
+        "build" = build();
+        /// the words before those of `command` (default: the image's)
+        "entrypoint" entrypoint: Option<Vec<String>> = texts();
+        /// the name or the number of the image's user as whom the nodes run (default: the image's)
+        "user" user: Option<String> = Type::new(
+            || text().schema(),
+            |field| field.node.val.scalar().or_else(|| field.wrong_type("a name or a number")),
+        );
+        /// the folder of the image in which the nodes start (default: the image's)
+        "workdir" workdir: Option<PathBuf> = text().and_then(place);
+        /// what is added to the image: `/PLACE` is a folder, `./PATH:/PLACE` a copy for each node, and `NAME:/PLACE` one folder
+        /// for all nodes that name it; or a table
+        "volumes" volumes: Vec<Volume> = volumes::volume().list("volumes").or_empty();
+        /// whether the nodes can write only to their volumes
+        "read-only" is_read_only: bool = truth().or(false);
+        /// variables of the image that the nodes do not get
+        "unset-env" unset: Vec<String> = texts().or_empty();
+        /// the networks of a node in an image, which is then connected as a container is: it reaches those who share one with
+        /// it, by address or name, and nobody reaches its loopback
+        "networks" = networks::attachments();
+        /// with `networks`: `PORT:TARGET` makes a TCP port one of the gateway, and of a client program's loopback
+        "published" = networks::published_ports();
+        /// further lines for /etc/hosts in the image
+        "extra-hosts" extra_hosts: Vec<String> = texts().or_empty();
+        /// what the main process in the image gets at a stop (default: the image's, or SIGTERM to all processes)
+        "stop-signal" stop_signal: Option<Signal> = text().and_then(|name, field| {
+            let expected = "expected one such as \"SIGINT\", below the real-time signals";
+            signal(&name).or_else(|| field.refuse("names no signal", expected))
+        });
+        /// commands in the image that succeed after each start, before the node is ready
+        "post-start" post_start: Vec<Hook> = hooks();
+        /// commands in the image that run before each `stop-signal`
+        "pre-stop" pre_stop: Vec<Hook> = hooks();
+    }
+}
+
+keys! {
+    struct BuildKeys {
+        /// the folder, relative to the workload file
+        "context" context: String = text().required("context = \".\"");
+        /// relative to that folder (default: `Dockerfile`)
+        "dockerfile" dockerfile: Option<PathBuf> = text().map(PathBuf::from);
+        /// the values of its `ARG`s
+        "args" args: BTreeMap<String, String> = env().or_empty();
+        /// the stage to build (default: the last)
+        "target" target: Option<String> = text();
+    }
+}
+
+keys! {
+    struct HookKeys {
+        /// its words
+        "command" argv: Vec<String> = texts()
+            .and_then(|words, field| match words.is_empty() {
+                true => field.refuse("is empty", "expected a program and its arguments"),
+                false => Some(words),
+            })
+            .required("command = [\"touch\", \"/up\"]");
+        /// the folder in which it starts (default: the node's)
+        "workdir" workdir: Option<PathBuf> = text().and_then(place);
+        /// further variables
+        "env" env: BTreeMap<String, String> = env().or_empty();
+    }
+}
+
+fn hooks() -> Type<Vec<Hook>> {
+    HookKeys::table()
+        .map(|HookKeys { argv, workdir, env }| Hook { argv, workdir, env })
+        .list("tables")
+        .or_empty()
+}
 
 /// Whether `key` is one of those of an image.
 pub(crate) fn has_key(key: &str) -> bool {
-    key == "image" || key == "build" || NEED_AN_IMAGE.contains(&key)
+    ImageKeys::keys().iter().any(|own| own.name == key)
 }
 
-const BUILD: &[Key] = &[
-    key("context", "the folder, relative to the workload file", text_schema),
-    key("dockerfile", "relative to that folder (default: `Dockerfile`)", text_schema),
-    key("args", "the values of its `ARG`s", || json!({ "type": "object" })),
-    key("target", "the stage to build (default: the last)", text_schema),
-];
-
-pub(super) fn build_schema() -> Json {
-    json!({ "anyOf": [text_schema(), table_schema(BUILD, &["context"])] })
-}
-
-const HOOK: &[Key] = &[
-    key("command", "its words", names_schema),
-    key("workdir", "the folder in which it starts (default: the node's)", text_schema),
-    key("env", "further variables", || json!({ "type": "object" })),
-];
-
-pub(super) fn hooks_schema() -> Json {
-    json!({ "type": "array", "items": table_schema(HOOK, &["command"]) })
+pub(super) fn wiring(section: &Section<'_>) -> Option<Wiring> {
+    let attachments =
+        section.sink().unless_wrong(|| networks::attachments().or_empty().read(section, "networks"))?;
+    if attachments.is_empty() && section.field("only").is_none() {
+        section.reject("published", "is for a node with `networks`", "expected that key too");
+    }
+    Some(Wiring {
+        attachments,
+        published: networks::published_ports().read(section, "published").unwrap_or_default(),
+    })
 }
 
 /// `image` or `build`.
@@ -62,10 +117,10 @@ pub(crate) fn field<'a>(section: &Section<'a>) -> Option<Field<'a>> {
 
 /// Reads the keys of the image, which is built or pulled now, because it decides what the other keys mean. Also returns the
 /// template that stands for a missing `command`. `None`: it has no image, or a mistake was reported.
-pub(super) fn container(section: &Section<'_>, workload_dir: &Path) -> Option<(Container, String)> {
+pub(super) fn container(section: &Section<'_>) -> Option<(Container, String)> {
     let Some(field) = field(section) else {
-        for field in NEED_AN_IMAGE.iter().filter_map(|key| section.field(key)) {
-            field.fail("is for a node in an image", "expected `image` or `build` too");
+        for key in ImageKeys::keys() {
+            section.reject(key.name, "is for a node in an image", "expected `image` or `build` too");
         }
         return None;
     };
@@ -76,71 +131,54 @@ pub(super) fn container(section: &Section<'_>, workload_dir: &Path) -> Option<(C
             return other.refuse(format!("cannot be combined with `{}`", field.path), expected);
         }
     }
-    of_image(section, &field, workload_dir)
+    of_image(section, &field)
 }
 
 /// As [`container`], with the image that `field` names, which is an `image` or a `build`.
-pub(super) fn of_image(
-    section: &Section<'_>,
-    field: &Field<'_>,
-    workload_dir: &Path,
-) -> Option<(Container, String)> {
+pub(super) fn of_image(section: &Section<'_>, field: &Field<'_>) -> Option<(Container, String)> {
     let source = match field.path.ends_with("build") {
-        true => Source::Build(build(field, workload_dir)?),
-        false => Source::of(field.text()?, workload_dir),
+        true => Source::Build(build().decode(field)?),
+        false => Source::of(field.text()?, field.sink.folder),
     };
-    let (given, volumes) = (texts(section, "entrypoint"), volumes(section, workload_dir));
-    let workdir = section.field("workdir").map_or(Some(None), |field| place(&field, field.text()?).map(Some));
-    let (given, mut volumes, workdir) = (given?, volumes?, workdir?);
+    let mut keys = ImageKeys::read(section)?;
     let image = images::obtain(&source)
         .map_err(|error| field.fail_help(format!("cannot be had: {}", error.what), "", error.help))
         .ok()?;
     let config = &image.config;
     // As for engines, another entry point does not take the image's arguments.
-    let arguments = config.cmd.clone().filter(|_| given.is_none()).unwrap_or_default();
-    let entrypoint = given.or_else(|| config.entrypoint.clone()).unwrap_or_default();
-    let workdir = workdir.unwrap_or_else(|| Path::new("/").join(config.working_dir.as_deref().unwrap_or("")));
+    let arguments = config.cmd.clone().filter(|_| keys.entrypoint.is_none()).unwrap_or_default();
+    let entrypoint = keys.entrypoint.or_else(|| config.entrypoint.clone()).unwrap_or_default();
+    let workdir =
+        keys.workdir.unwrap_or_else(|| Path::new("/").join(config.working_dir.as_deref().unwrap_or("")));
     let declared = config.volumes().map(|place| (Path::new("/").join(place), Content::Own));
     for (place, content) in declared.chain([("/dev/shm".into(), Content::Memory)]) {
-        if volumes.iter().all(|volume| volume.place != place) {
-            volumes.push(Volume { place, content, is_read_only: false });
+        if keys.volumes.iter().all(|volume| volume.place != place) {
+            keys.volumes.push(Volume { place, content, is_read_only: false });
         }
     }
 
-    let user = section.field("user");
-    let named = match &user {
-        Some(user) => Some(text_of(&user.node.val).or_else(|| user.wrong_type("a name or a number"))?),
-        None => None,
-    };
     let of_image = config.user.clone().unwrap_or_default();
     let own = section.field("command").and_then(|command| shell_words::split(command.text()?).ok());
     let words = entrypoint.iter().chain(own.as_ref().unwrap_or(&arguments));
-    let is_root = named.is_none() && image.user(&of_image).is_ok_and(|user| user.uid == 0);
+    let is_root = keys.user.is_none() && image.user(&of_image).is_ok_and(|user| user.uid == 0);
     let guessed_user = is_root.then(|| user_of_script(&image, words, &workdir)).flatten();
     let user = image
-        .user(named.as_ref().or(guessed_user.as_ref()).unwrap_or(&of_image))
-        .map_err(|error| user.as_ref().unwrap_or(field).fail("names no user", error.what))
+        .user(keys.user.as_ref().or(guessed_user.as_ref()).unwrap_or(&of_image))
+        .map_err(|error| section.field("user").as_ref().unwrap_or(field).fail("names no user", error.what))
         .ok()?;
     let command = template::literal(&shell_words::join(arguments));
-    let stop_signal = match section.field("stop-signal") {
-        Some(own) => Some(signal(own.text()?).or_else(|| {
-            own.refuse("names no signal", "expected one such as \"SIGINT\", below the real-time signals")
-        })?),
-        None => config.stop_signal.as_deref().and_then(signal),
-    };
-    let extra_hosts = texts(section, "extra-hosts")?.unwrap_or_default();
     let container = Container {
         entrypoint,
         user,
         guessed_user,
         workdir,
-        volumes,
-        is_read_only: section.field("read-only").map_or(Some(false), |field| field.truth())?,
-        unset: texts(section, "unset-env")?.unwrap_or_default(),
-        extra_hosts,
-        stop_signal,
-        post_start: hooks(section, "post-start")?,
-        pre_stop: hooks(section, "pre-stop")?,
+        volumes: keys.volumes,
+        is_read_only: keys.is_read_only,
+        unset: keys.unset,
+        extra_hosts: keys.extra_hosts,
+        stop_signal: keys.stop_signal.or_else(|| signal(config.stop_signal.as_deref()?)),
+        post_start: keys.post_start,
+        pre_stop: keys.pre_stop,
         image,
     };
     Some((container, command))
@@ -150,22 +188,6 @@ pub(super) fn of_image(
 fn signal(text: &str) -> Option<Signal> {
     let named = || format!("SIG{}", text.to_uppercase().trim_start_matches("SIG")).parse().ok();
     text.parse::<i32>().map_or_else(|_| named(), |number| Signal::try_from(number).ok())
-}
-
-fn hooks(section: &Section<'_>, key: &str) -> Option<Vec<Hook>> {
-    let hook = |item: &Field<'_>| {
-        let section = item.section(&item.path, HOOK)?;
-        let command = section.required("command", "command = [\"touch\", \"/up\"]")?;
-        let argv = texts(&section, "command")?.filter(|words| !words.is_empty());
-        Some(Hook {
-            argv: argv.or_else(|| command.refuse("is empty", "expected a program and its arguments"))?,
-            workdir: section
-                .field("workdir")
-                .map_or(Some(None), |field| place(&field, field.text()?).map(Some))?,
-            env: section.field("env").map_or(Some(Default::default()), |env| super::provision::env(&env))?,
-        })
-    };
-    section.field(key).map_or(Some(Vec::new()), |field| field.items("tables")?.iter().map(hook).collect())
 }
 
 /// The script may come after a shell, or an init such as `tini --`.
@@ -178,41 +200,22 @@ fn user_of_script<'a>(
     words.take(3).find_map(|word| image.user_of_script(&image.program(word, workdir, &path)?))
 }
 
-fn build(field: &Field<'_>, workload_dir: &Path) -> Option<Build> {
-    let mut build = Build::default();
-    let mut context = field.clone();
-    if let Val::Table(_) = field.node.val {
-        let section = field.section(&field.path, BUILD)?;
-        context = section.required("context", "context = \".\"")?;
-        let text = |key| section.field(key).map_or(Some(None), |field| field.text().map(Some));
-        build.dockerfile = text("dockerfile")?.map(PathBuf::from);
-        build.target = text("target")?.map(str::to_owned);
-        build.args =
-            section.field("args").map_or(Some(Default::default()), |args| super::provision::env(&args))?;
-    }
-    let folder = workload_dir.join(context.text()?);
-    build.context = folder.canonicalize().unwrap_or(folder);
-    if !build.file().is_file() {
-        let missing = build.file().display().to_string();
-        return context.refuse(
-            format!("has nothing to build: there is no file {missing}"),
-            "expected a folder with a Dockerfile",
-        );
-    }
-    Some(build)
-}
-
-/// Reads a list of strings; `Some(None)`: it is absent.
-pub(crate) fn texts(section: &Section<'_>, key: &str) -> Option<Option<Vec<String>>> {
-    let Some(field) = section.field(key) else { return Some(None) };
-    let text = |item: &Field<'_>| {
-        let text = item.text()?;
-        if text.contains('\0') {
-            item.fail("holds a NUL character", "expected text");
+fn build() -> Type<Build> {
+    let short =
+        text().map(|context| BuildKeys { context, dockerfile: None, args: BTreeMap::new(), target: None });
+    either(|val| !val.is_table(), short, BuildKeys::table()).and_then(|keys, field| {
+        let BuildKeys { context, dockerfile, args, target } = keys;
+        let folder = field.sink.folder.join(context);
+        let context = folder.canonicalize().unwrap_or(folder);
+        let build = Build { context, dockerfile, args, target };
+        if !build.file().is_file() {
+            return field.get("context").as_ref().unwrap_or(field).refuse(
+                format!("has nothing to build: there is no file {}", build.file().display()),
+                "expected a folder with a Dockerfile",
+            );
         }
-        Some(text.to_owned())
-    };
-    field.items("strings")?.iter().map(text).collect::<Option<_>>().map(Some)
+        Some(build)
+    })
 }
 
 /// Makes the paths of these keys in `table`, and in those of its nodes, readable from anywhere.

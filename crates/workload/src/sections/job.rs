@@ -1,15 +1,13 @@
 //! `[[job]]`: containers that run beside the nodes, such as one that forms their cluster. No fault hits them, and they may end.
 
 use std::collections::BTreeMap;
-use std::path::Path;
 
-use serde_json::{Value as Json, json};
-
-use super::{cluster, image, is_plain_name, plain_name_schema, truth_schema};
-use crate::Job;
+use super::{cluster, image, is_plain_name, plain_name};
 use crate::fault::CLIENTS;
 use crate::fault::roster::Roster;
-use config::{Field, Key, Section, Val, key, table_schema};
+use crate::{ClusterSpec, Job};
+use config::types::truth;
+use config::{Field, Key, Keys, Section, Val, keys};
 
 /// The keys of `[cluster]` that a job has too, besides those of an image.
 const OF_NODES: [&str; 8] =
@@ -17,40 +15,40 @@ const OF_NODES: [&str; 8] =
 /// Nobody stops a job, or asks it for anything.
 const NOT_OF_JOBS: [&str; 4] = ["published", "stop-signal", "post-start", "pre-stop"];
 
-const OWN_KEYS: &[Key] = &[
-    key("name", "its name for `after`, and that of its log", plain_name_schema),
-    key("ends", "whether it is ready only when it has ended with exit code 0 (default false)", truth_schema),
-];
+const EXAMPLE: &str = "name = \"init\"";
 
-fn keys() -> Vec<Key> {
-    let has = |name| (OF_NODES.contains(&name) || image::has_key(name)) && !NOT_OF_JOBS.contains(&name);
-    OWN_KEYS.iter().chain(cluster::KEYS.iter().filter(|key| has(key.name))).cloned().collect()
+keys! {
+    struct JobKeys {
+        /// its name for `after`, and that of its log
+        "name" = plain_name().required(EXAMPLE);
+        /// whether it is ready only when it has ended with exit code 0
+        "ends" ends: bool = truth().or(false);
+    }
 }
 
-pub(crate) fn schema() -> Json {
-    json!({ "type": "array", "maxItems": cluster::MAX_NODES, "items": table_schema(&keys(), &["name"]) })
+pub(crate) fn keys() -> Vec<Key> {
+    let has = |name| (OF_NODES.contains(&name) || image::has_key(name)) && !NOT_OF_JOBS.contains(&name);
+    JobKeys::keys().iter().chain(ClusterSpec::keys().iter().filter(|key| has(key.name))).cloned().collect()
 }
 
 /// Reads `job`, an array of tables.
 pub(super) fn jobs<'a>(
     field: &Field<'a>,
     roster: &Roster,
-    workload_dir: &Path,
     vars: Option<&BTreeMap<String, String>>,
 ) -> Option<Vec<(Job, Section<'a>)>> {
-    let Val::List(items) = &field.node.val else {
-        return field.wrong_type("[[job]]: a table in double brackets");
-    };
-    if items.len() > cluster::MAX_NODES {
+    if let Val::List(items) = &field.node.val
+        && items.len() > cluster::MAX_NODES
+    {
         return field.refuse(
             format!("has {} tables", items.len()),
             format!("expected at most {}", cluster::MAX_NODES),
         );
     }
     let mut names = vec![CLIENTS];
-    let mut job = |item: &Field<'a>| {
+    let job = |item: &Field<'a>| {
         let section = item.section("[[job]]", &keys())?;
-        let named = section.required("name", "name = \"init\"")?;
+        let named = section.required("name", EXAMPLE)?;
         let name = named.text()?;
         if !is_plain_name(name)
             || names.contains(&name)
@@ -62,10 +60,9 @@ pub(super) fn jobs<'a>(
         }
         names.push(name);
         image::field(&section).or_else(|| section.required("image", "image = \"tools:1\""))?;
-        let spec = cluster::cluster(&section, Some(vec![name.to_owned()]), workload_dir, vars)?;
-        let ends = section.field("ends").map_or(Some(false), |field| field.truth())?;
+        let spec = cluster::cluster(&section, Some(vec![name.to_owned()]), vars)?;
+        let JobKeys { ends } = JobKeys::read(&section)?;
         Some((Job { name: name.to_owned(), spec, ends }, section))
     };
-    // Collected twice, so that the errors of all are reported.
-    field.items("tables")?.iter().map(&mut job).collect::<Vec<_>>().into_iter().collect()
+    field.each_table(job)
 }

@@ -2,112 +2,84 @@
 
 use std::time::Duration;
 
-use serde_json::json;
-
-use super::{or_default, truth_schema};
 use crate::MaelstromSpec;
-use crate::fault::kinds::duration_schema;
 use clients::client::maelstrom::{Dialect, Topology};
 use clients::load::LoadSpec;
-use config::{Field, Key, Section, key, list, table_schema};
+use config::types::{duration, millis, number, one_of, truth};
+use config::units::{HOUR, MS, SECOND};
+use config::{Field, Keys, Section, keys, list};
 use histories::history::routed::Goals;
 use loads::Style;
 use network::router::{Distribution, Latency, Moment, SERVICES};
 
-/// The longest mean latency.
-const MAX_LATENCY: Duration = Duration::from_secs(60);
+keys! {
+    pub(crate) struct MaelstromKeys in "[maelstrom]" {
+        /// the workload of Maelstrom whose messages the nodes understand (default: the first that fits `[load]`)
+        "workload" dialect: Option<Dialect> = one_of(&Dialect::ALL);
+        /// the neighbours that nodes of a `broadcast` are told
+        "topology" topology: Topology = one_of(&Topology::ALL).or(Topology::Grid);
+        /// the mean time that a message takes between two nodes, or to or from a service
+        "latency" mean: Duration = duration(Duration::ZERO..=60 * SECOND).or("0s");
+        /// how that time is chosen for each message
+        "latency-dist" distribution: Distribution = one_of(&Distribution::ALL).or(Distribution::Constant);
+        /// when each message is written to `messages.log` in the run's folder (default: never)
+        "log" log: Vec<Moment> = one_of(&Moment::ALL).list("words").or_empty();
+        /// whether a transaction that reads 0 from a register has read one that was not written
+        "zero-is-null" zero_is_null: bool = truth().or(false);
+        /// figures that the check `goals` holds the run against
+        "goals" goals: Goals = GoalKeys::table()
+            .map(|GoalKeys { msgs_per_op, median_latency_ms, max_latency_ms, availability }| {
+                Goals { msgs_per_op, median_latency_ms, max_latency_ms, availability }
+            })
+            .or_empty();
+    }
+}
 
-pub(crate) const KEYS: &[Key] = &[
-    key(
-        "workload",
-        "the workload of Maelstrom whose messages the nodes understand (default: the first that fits `[load]`)",
-        || json!({ "enum": Dialect::NAMES }),
-    ),
-    key(
-        "topology",
-        "the neighbours that nodes of a `broadcast` are told",
-        || json!({ "enum": Topology::NAMES }),
-    )
-    .or("grid"),
-    key(
-        "latency",
-        "the mean time that a message takes between two nodes, or to or from a service",
-        duration_schema,
-    )
-    .or("0s"),
-    key(
-        "latency-dist",
-        "how that time is chosen for each message",
-        || json!({ "enum": Distribution::NAMES }),
-    )
-    .or("constant"),
-    key(
-        "log",
-        "when each message is written to `messages.log` in the run's folder (default: never)",
-        || json!({ "type": "array", "items": { "enum": Moment::NAMES } }),
-    ),
-    key(
-        "zero-is-null",
-        "whether a transaction that reads 0 from a register has read one that was not written (default false)",
-        truth_schema,
-    ),
-    key("goals", "figures that the check `goals` holds the run against", || table_schema(GOALS, &[])),
-];
-
-const GOALS: &[Key] = &[
-    key(
-        "msgs-per-op",
-        "there must be fewer messages between nodes and services for each operation",
-        || json!({ "type": "number", "minimum": 0 }),
-    ),
-    key(
-        "median-latency",
-        "the median of the time until an element of a set is in every read must be shorter",
-        duration_schema,
-    ),
-    key("max-latency", "the same for the longest such time", duration_schema),
-    key(
-        "availability",
-        "at least this share of the operations must succeed",
-        || json!({ "type": "number", "minimum": 0, "maximum": 1 }),
-    ),
-];
-
-/// `[client]` with this protocol.
-pub(crate) const CLIENT_DEFAULTS: &[Key] = &[key("timeout", "", duration_schema).or("5s")];
+keys! {
+    struct GoalKeys {
+        /// there must be fewer messages between nodes and services for each operation
+        "msgs-per-op" msgs_per_op: Option<f64> = number(0.0..=1e9);
+        /// the median of the time until an element of a set is in every read must be shorter
+        "median-latency" median_latency_ms: Option<u64> = millis(MS..=HOUR);
+        /// the same for the longest such time
+        "max-latency" max_latency_ms: Option<u64> = millis(MS..=HOUR);
+        /// at least this share of the operations must succeed
+        "availability" availability: Option<f64> = number(0.0..=1.0);
+    }
+}
 
 /// Reads `[maelstrom]`, and reports what does not fit it in `[load]`.
 pub(crate) fn maelstrom(
-    section: &Section<'_>,
+    field: &Field<'_>,
     (of_load, load): (&Section<'_>, &LoadSpec),
 ) -> Option<MaelstromSpec> {
-    let dialect = dialect(section, (of_load, load));
-    let topology = section.field("topology")?.word(&Topology::NAMES).and_then(Topology::from_name);
-    let mean = section.field("latency")?.duration(Duration::ZERO..=MAX_LATENCY);
-    let distribution =
-        section.field("latency-dist")?.word(&Distribution::NAMES).and_then(Distribution::from_name);
-    let log = or_default(section.field("log"), Vec::new(), |field| {
-        field
-            .items("words")?
-            .iter()
-            .map(|item| item.word(&Moment::NAMES).and_then(Moment::from_name))
-            .collect()
-    });
-    let goals = or_default(section.field("goals"), Goals::default(), |field| goals(field, dialect));
-    let zero_is_null = or_default(section.field("zero-is-null"), false, |field| field.truth());
-    let latency = Latency { mean: mean?, distribution: distribution? };
+    let MaelstromKeys { dialect: named, topology, mean, distribution, log, zero_is_null, goals } =
+        MaelstromKeys::read_leniently(&MaelstromKeys::open(field)?)?;
+    let dialect = dialect(field, named, (of_load, load))?;
+    for name in ["median-latency", "max-latency"] {
+        if let Some(goal) = field.get("goals").and_then(|goals| goals.get(name))
+            && !matches!(dialect, Dialect::Broadcast | Dialect::GSet)
+        {
+            let title = format!("is about the elements of a set, which \"{dialect}\" has not");
+            goal.fail(title, format!("expected no `{name}`"));
+        }
+    }
     Some(MaelstromSpec {
-        dialect: dialect?,
-        topology: topology?,
-        latency,
-        log: log?,
-        goals: goals?,
-        zero_is_null: zero_is_null?,
+        dialect,
+        topology,
+        latency: Latency { mean, distribution },
+        log,
+        goals,
+        zero_is_null,
     })
 }
 
-fn dialect(section: &Section<'_>, (of_load, load): (&Section<'_>, &LoadSpec)) -> Option<Dialect> {
-    let all = || Dialect::NAMES.into_iter().filter_map(Dialect::from_name);
+fn dialect(
+    table: &Field<'_>,
+    named: Option<Dialect>,
+    (of_load, load): (&Section<'_>, &LoadSpec),
+) -> Option<Dialect> {
+    let all = || Dialect::ALL.into_iter();
     let other_style =
         if load.style == Style::Append { Dialect::TxnRwRegister } else { Dialect::TxnListAppend };
     let fitting: Vec<Dialect> =
@@ -118,17 +90,12 @@ fn dialect(section: &Section<'_>, (of_load, load): (&Section<'_>, &LoadSpec)) ->
         let title = format!("is \"{}\", for which Maelstrom has no workload", load.kind);
         return of_load.field("kind")?.refuse(title, format!("expected {}", list(&kinds, "or")));
     };
-    let dialect = or_default(section.field("workload"), *first, |field| {
-        let named = field.word(&Dialect::NAMES).and_then(Dialect::from_name)?;
-        if !fitting.contains(&named) {
-            let names: Vec<&str> = fitting.iter().map(|it| it.name()).collect();
-            return field.refuse(
-                format!("is \"{named}\", which does not fit `[load]`"),
-                format!("expected {}", list(&names, "or")),
-            );
-        }
-        Some(named)
-    })?;
+    let dialect = named.unwrap_or(*first);
+    if !fitting.contains(&dialect) {
+        let names: Vec<&str> = fitting.iter().map(|it| it.name()).collect();
+        let title = format!("is \"{dialect}\", which does not fit `[load]`");
+        return table.get("workload")?.refuse(title, format!("expected {}", list(&names, "or")));
+    }
     if let Some((f, _)) = load.mix.iter().find(|(f, _)| !dialect.has(f)) {
         let known: Vec<&str> = load.kind.op_names().into_iter().filter(|f| dialect.has(f)).collect();
         let title = format!("names `{f}`, for which \"{dialect}\" has no message");
@@ -140,26 +107,6 @@ fn dialect(section: &Section<'_>, (of_load, load): (&Section<'_>, &LoadSpec)) ->
         return None;
     }
     Some(dialect)
-}
-
-fn goals(field: &Field<'_>, dialect: Option<Dialect>) -> Option<Goals> {
-    let section = field.section("maelstrom.goals", GOALS)?;
-    let ms = |name: &str| {
-        let field = section.field(name)?;
-        if let Some(other) = dialect.filter(|it| !matches!(it, Dialect::Broadcast | Dialect::GSet)) {
-            field.fail(
-                format!("is about the elements of a set, which \"{other}\" has not"),
-                format!("expected no `{name}`"),
-            );
-        }
-        Some(field.duration(Duration::from_millis(1)..=Duration::from_secs(3600))?.as_millis() as u64)
-    };
-    Some(Goals {
-        msgs_per_op: section.field("msgs-per-op").and_then(|field| field.number(0.0..=1e9)),
-        median_latency_ms: ms("median-latency"),
-        max_latency_ms: ms("max-latency"),
-        availability: section.field("availability").and_then(|field| field.number(0.0..=1.0)),
-    })
 }
 
 /// Reports a node whose id is that of a client or a service.

@@ -2,48 +2,33 @@
 
 use std::collections::BTreeMap;
 
-use serde_json::{Value as Json, json};
-
-use super::{is_plain_name, plain_name_schema, text_schema, truth_schema, whole_schema};
+use super::is_plain_name;
 use crate::fault::command::{self, Command, TIME_LIMIT, UserFault};
 use crate::fault::roster::{INITIAL, Members, Roster};
 use crate::fault::target::{self, Target};
 use crate::render::render_with_vars;
-use crate::vars::text_of;
-use config::{Entry, Field, Key, did_you_mean, key, table_schema};
+use config::types::{by_hand, text, truth, whole};
+use config::{Entry, Field, Keys, did_you_mean, keys};
 
-pub(crate) const MEMBERS: &[Key] = &[
-    key("spare", "the nodes that are not started until they join", Target::names_schema),
-    key(
-        "join",
-        "a command that makes `joining` a member: a template. It is run at one member after the other until it succeeds",
-        text_schema,
-    ),
-    key("leave", "the same for `leaving` (default: the node is stopped)", text_schema),
-    key(
-        "start-first",
-        "whether a joining node is started before `join` is run (default false)",
-        truth_schema,
-    ),
-    key("least", "the fewest members that a leave may leave (default: `write-quorum`, or 1)", || {
-        whole_schema(1, 64)
-    }),
-    TIME_LIMIT,
-];
-
-pub(crate) fn versions_schema() -> Json {
-    let variables =
-        json!({ "type": "object", "additionalProperties": { "type": ["string", "number", "boolean"] } });
-    json!({ "type": "object", "propertyNames": plain_name_schema(), "additionalProperties": variables })
-}
-
-pub(crate) fn commands_schema() -> Json {
-    json!({ "type": "object", "propertyNames": plain_name_schema(), "additionalProperties": table_schema(command::KEYS, &[]) })
+keys! {
+    pub(crate) struct MemberKeys in "[members]" {
+        /// the nodes that are not started until they join
+        "spare" = by_hand(Target::names_schema);
+        /// a command that makes `joining` a member: a template. It is run at one member after the other until it succeeds
+        "join" = text();
+        /// the same for `leaving` (default: the node is stopped)
+        "leave" = text();
+        /// whether a joining node is started before `join` is run
+        "start-first" starts_first: bool = truth().or(false);
+        /// the fewest members that a leave may leave (default: `write-quorum`, or 1)
+        "least" = whole(1..=64_u8);
+        "within" = by_hand(TIME_LIMIT.schema).about(TIME_LIMIT.about.to_owned());
+    }
 }
 
 /// Reads `[members]`. What is wrong in it is left out, so that the faults can be validated too.
 pub(crate) fn members(field: &Field<'_>, roster: &Roster) -> Members {
-    let Some(section) = field.section("[members]", MEMBERS) else { return Members::default() };
+    let Some(section) = MemberKeys::open(field) else { return Members::default() };
     let spare = section.field("spare").and_then(|field| {
         let spare = target::names(&field, roster)?;
         if let Some(node) = spare.iter().find(|node| !roster.replicas().contains(node)) {
@@ -63,7 +48,7 @@ pub(crate) fn members(field: &Field<'_>, roster: &Roster) -> Members {
         spare: spare.unwrap_or_default(),
         join: command("join"),
         leave: command("leave"),
-        starts_first: section.field("start-first").and_then(|field| field.truth()).unwrap_or_default(),
+        starts_first: MemberKeys::read(&section).is_some_and(|keys| keys.starts_first),
         least: section
             .field("least")
             .and_then(|field| field.whole(1..=roster.with_clients as u64))
@@ -105,15 +90,13 @@ pub(crate) fn versions(
                 vars.keys().map(String::as_str),
                 "expected one that [vars] has, with its initial value",
             );
-            value.sink.fail(
-                &entry.key_at,
+            return field.refuse_key(
+                entry,
                 format!("the workload has no variable `{}`", entry.key),
                 expected,
-                None,
             );
-            return None;
         }
-        let text = text_of(&entry.node.val).or_else(|| value.wrong_type("a string or a number"))?;
+        let text = value.scalar()?;
         let rendered =
             render_with_vars(&text, vars).map_err(|error| value.fail(error.message, error.hint)).ok()?;
         Some((entry.key.clone(), rendered))

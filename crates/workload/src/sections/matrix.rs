@@ -4,24 +4,19 @@ use std::collections::BTreeSet;
 
 use serde_json::{Value as Json, json};
 
-use crate::vars::text_of;
+use super::by_identifier;
 use crate::{Axis, Overrides};
+use config::types::scalar;
 use config::{Field, Node, Table, Val, did_you_mean, list};
 
 /// The most combinations.
 pub(crate) const MAX_CELLS: usize = 64;
 
-/// The schema of `[matrix]`.
 pub(crate) fn schema() -> Json {
-    json!({
-        "type": "object",
-        "minProperties": 1,
-        "propertyNames": { "pattern": "^[A-Za-z_][A-Za-z0-9_]*$" },
-        "additionalProperties": {
-            "type": "array", "minItems": 1, "uniqueItems": true,
-            "items": { "type": ["string", "number", "boolean"] }
-        }
-    })
+    let mut table =
+        by_identifier(scalar().list("values").with(json!({ "minItems": 1, "uniqueItems": true })).schema());
+    table["minProperties"] = 1.into();
+    table
 }
 
 /// Reads `[matrix]` without the variables that were set by a flag. `None` if an error was reported.
@@ -67,7 +62,7 @@ fn values(axis: &Field<'_>) -> Option<Vec<String>> {
     let mut seen = BTreeSet::new();
     let mut values = Vec::new();
     for item in &items {
-        let Some(text) = text_of(&item.node.val) else { return item.wrong_type("a string or a number") };
+        let text = item.scalar()?;
         if !seen.insert(text.clone()) {
             return item.refuse(format!("is {text} a second time"), "each value once");
         }
@@ -89,5 +84,5 @@ pub(crate) fn choose(root: &mut Table, overrides: &Overrides) {
 
 fn written<'a>(root: &'a Table, name: &str, value: &str) -> Option<&'a Node> {
     let Val::List(values) = &root.table("matrix")?.get(name)?.node.val else { return None };
-    values.iter().find(|item| text_of(&item.val).is_some_and(|text| text == value))
+    values.iter().find(|item| item.val.scalar().is_some_and(|text| text == value))
 }

@@ -1,15 +1,14 @@
 //! The tables of a workload file: keys, limits and defaults.
 
-use std::sync::LazyLock;
 use std::time::Duration;
 
 use serde_json::{Value as Json, json};
 
-use super::{CheckMode, Settle};
-use crate::fault::kinds::duration_schema;
-use checks::{Check, Understands};
+use checks::{Check, CheckMode, Understands};
 use clients::load::LoadSpec;
-use config::{Field, Key, Section, key, list};
+use config::types::{Type, duration, one_of, text, truth};
+use config::units::{DAY, HOUR, MS};
+use config::{Key, Section, key, keys, list, table_schema};
 use loads::{Replica, Values};
 
 pub(super) mod at;
@@ -19,7 +18,7 @@ pub(super) mod cluster;
 mod custom;
 pub(super) mod director;
 pub(super) mod each_node;
-mod forbidden;
+pub(super) mod forbidden;
 pub(super) mod group;
 pub(super) mod hints;
 pub(super) mod hosts;
@@ -35,32 +34,12 @@ pub(super) mod networks;
 pub(super) mod nodes;
 pub(super) mod program;
 pub(super) mod promises;
-mod provision;
+pub(super) mod provision;
 pub(super) mod setup;
 mod templates;
 pub(super) mod unmet;
 mod volumes;
 pub(super) mod watches;
-
-pub(super) fn text_schema() -> Json {
-    json!({ "type": "string" })
-}
-
-pub(super) fn names_schema() -> Json {
-    json!({ "type": "array", "items": { "type": "string" } })
-}
-
-fn truth_schema() -> Json {
-    json!({ "type": "boolean" })
-}
-
-fn whole_schema(least: u64, most: u64) -> Json {
-    json!({ "type": "integer", "minimum": least, "maximum": most })
-}
-
-fn size_schema() -> Json {
-    json!({ "type": "string", "pattern": "^\\s*[0-9]+(\\.[0-9]+)?\\s*([kKMGmg][iI]?)?[bB]\\s*$" })
-}
 
 /// Whether `name` is valid for nodes and for folders on any system.
 pub(super) fn is_plain_name(name: &str) -> bool {
@@ -68,9 +47,13 @@ pub(super) fn is_plain_name(name: &str) -> bool {
     !name.is_empty() && name.len() <= 64 && name.chars().all(plain) && !name.starts_with(['.', '-'])
 }
 
-/// The schema of names that [`is_plain_name`] accepts.
-pub(super) fn plain_name_schema() -> Json {
-    json!({ "type": "string", "pattern": "^[A-Za-z0-9_][A-Za-z0-9_.-]{0,63}$" })
+/// A name that [`is_plain_name`] accepts.
+pub(super) fn plain_name() -> Type<String> {
+    let pattern = json!({ "pattern": "^[A-Za-z0-9_][A-Za-z0-9_.-]{0,63}$" });
+    text().with(pattern).and_then(|name, field| match is_plain_name(&name) {
+        true => Some(name),
+        false => field.refuse(format!("is {name:?}"), "expected at most 64 letters, digits, -, _ and ."),
+    })
 }
 
 /// Whether `name`, the stem of a file, can serve as its workload's: a plain name, which may also have spaces between words, and the letters and accents
@@ -84,53 +67,58 @@ pub(super) fn is_workload_name(name: &str) -> bool {
         && is_plain_name(&name.chars().map(plain).collect::<String>())
 }
 
-pub(super) fn workload_name_schema() -> Json {
-    json!({ "type": "string", "pattern": "^[^\\s./]([^/]*[^\\s/])?$" })
+/// Whether `name` can be that of a variable in a template.
+pub(super) fn is_identifier(name: &str) -> bool {
+    name.chars().all(|c| c.is_ascii_alphanumeric() || c == '_')
+        && name.starts_with(|c: char| !c.is_ascii_digit())
 }
 
-/// Reads a field or returns the default if it is absent. `None` if the field is invalid.
-fn or_default<T>(
-    field: Option<Field<'_>>,
-    default: T,
-    read: impl FnOnce(&Field<'_>) -> Option<T>,
-) -> Option<T> {
-    field.map_or(Some(default), |field| read(&field))
+/// The schema of a table whose keys pass [`is_identifier`], and whose values have the schema `value`.
+pub(super) fn by_identifier(value: Json) -> Json {
+    json!({ "type": "object", "propertyNames": { "pattern": "^[A-Za-z_][A-Za-z0-9_]*$" }, "additionalProperties": value })
 }
 
-pub(super) const SETTLE: &[Key] = &[
-    key(
-        "within",
-        "replicas that still differ after nothing has changed for this long count as diverged; final operations are tried for as long",
-        duration_schema,
-    )
-    .or("10s"),
-    key("at-most", "the longest time to wait while the replicas still change", duration_schema).or("10m"),
-    key("promised", "whether `within` is a deadline, so that agreeing later is a violation", truth_schema)
-        .or("false"),
-    key(
-        "after",
-        "in place of `within`: nothing is asked for this long after the heal, and then the nodes are read. What one lacks \
-         then is lost",
-        duration_schema,
-    ),
-];
-
-pub(super) fn settle(section: &Section<'_>) -> Option<Settle> {
-    let duration = |name, least, most| section.field(name)?.duration(least..=most);
-    let within = duration("within", Duration::from_millis(100), Duration::from_secs(3600));
-    // Some programs need minutes to work through their retry queues.
-    let at_most = duration("at-most", Duration::ZERO, Duration::from_secs(24 * 3600));
-    let promised = section.field("promised")?.truth();
-    let after = or_default(section.field("after"), None, |field| {
-        field.duration(Duration::ZERO..=Duration::from_secs(3600)).map(Some)
-    });
-    Some(Settle { within: within?, at_most: at_most?.max(within?), promised: promised?, after: after? })
+/// The same for keys that pass [`is_plain_name`].
+pub(super) fn by_plain_name(value: Json) -> Json {
+    json!({ "type": "object", "propertyNames": plain_name().schema(), "additionalProperties": value })
 }
 
-pub(super) static CHECKS: LazyLock<Vec<Key>> = LazyLock::new(|| {
-    let modes = || json!({ "enum": CheckMode::NAMES });
-    checks::CHECKS.iter().map(|check| key(check.name, check.about, modes)).collect()
-});
+/// The same for any keys.
+pub(super) fn by_any_name(value: Json) -> Json {
+    json!({ "type": "object", "additionalProperties": value })
+}
+
+/// The schema of a table that has exactly one of the keys `first` and `second`.
+pub(super) fn with_either(mut table: Json, first: &str, second: &str) -> Json {
+    table["oneOf"] = json!([{ "required": [first] }, { "required": [second] }]);
+    table
+}
+
+keys! {
+    /// `[settle]`: how long the run waits for convergence after the heal.
+    #[derive(Clone, Copy, Debug, PartialEq, Eq)]
+    pub struct Settle in "[settle]" {
+        /// replicas that still differ after nothing has changed for this long count as diverged; final operations are tried
+        /// for as long
+        "within" within: Duration = duration(100 * MS..=HOUR).or("10s");
+        /// the longest time to wait while the replicas still change
+        "at-most" at_most: Duration = duration(Duration::ZERO..=DAY).or("10m");
+        /// whether `within` is a deadline, so that agreeing later is a violation
+        "promised" promised: bool = truth().or(false);
+        /// in place of `within`: nothing is asked for this long after the heal, and then the nodes are read. What one lacks
+        /// then is lost
+        "after" after: Option<Duration> = duration(Duration::ZERO..=HOUR);
+    }
+}
+
+pub(super) fn checks_schema() -> Json {
+    let modes = || one_of(&CheckMode::ALL).schema();
+    let keys: Vec<Key> = checks::CHECKS.iter().map(|check| key(check.name, check.about, modes)).collect();
+    let mut table = table_schema(&keys, &[]);
+    table["minProperties"] = json!(1);
+    table["additionalProperties"] = modes();
+    table
+}
 
 /// Why `check` cannot judge `load`, and a word for what is in the way.
 fn misfit(check: &Check, load: &LoadSpec) -> Option<(String, &'static str)> {
@@ -170,7 +158,7 @@ pub(super) fn checks(
             field.fail(why, format!("checks for {what} are {}", list(&fitting, "and")));
             is_valid = false;
         }
-        match field.word(&CheckMode::NAMES).and_then(CheckMode::from_name) {
+        match field.word(&CheckMode::ALL) {
             Some(mode) => checks.push((entry.key.clone(), mode)),
             None => is_valid = false,
         }

@@ -2,38 +2,26 @@
 
 use std::net::Ipv4Addr;
 
-use network::machine::{Attachment, Published, Wiring};
-use serde_json::{Value as Json, json};
+use network::machine::{Attachment, Published};
+use serde_json::json;
 
-use super::image::texts;
-use super::{names_schema, text_schema, truth_schema};
-use crate::Layout;
-use config::{Field, Key, Section, key, table_schema};
+use config::types::{Type, text, texts, truth};
+use config::{Field, Keys, keys};
 
 /// The most networks and published ports of a node. Each port has a link from every other node.
 pub(crate) const MOST: usize = 16;
 
-const KEYS: &[Key] = &[
-    key(
-        "address",
-        "the node's address with the length of the network's prefix: `172.18.0.2/16`",
-        text_schema,
-    ),
-    key(
-        "gateway",
-        "the address at which ports are published (default: the first of the network)",
-        text_schema,
-    ),
-    key("names", "what the others in this network call the node", names_schema),
-    key(
-        "internal",
-        "whether an engine too would let nothing out of the network (default false)",
-        truth_schema,
-    ),
-];
-
-pub(super) fn schema() -> Json {
-    json!({ "type": "array", "maxItems": MOST, "items": table_schema(KEYS, &["address"]) })
+keys! {
+    struct NetworkKeys {
+        /// the node's address with the length of the network's prefix: `172.18.0.2/16`
+        "address" address: String = text().required("address = \"172.18.0.2/16\"");
+        /// the address at which ports are published (default: the first of the network)
+        "gateway" gateway: Option<String> = text();
+        /// what the others in this network call the node
+        "names" names: Vec<String> = texts().or_empty();
+        /// whether an engine too would let nothing out of the network
+        "internal" is_internal: bool = truth().or(false);
+    }
 }
 
 /// An address with the length of its prefix.
@@ -52,56 +40,48 @@ pub(crate) fn subnet(text: &str) -> Option<Attachment> {
     })
 }
 
-pub(super) fn wiring(section: &Section<'_>) -> Option<Wiring> {
-    let items = |key| {
-        let Some(field) = section.field(key) else { return Some(Vec::new()) };
-        let items = field.items(key)?;
-        (items.len() <= MOST)
-            .then_some(items)
-            .or_else(|| field.refuse("is too long", format!("expected at most {MOST}")))
-    };
-    let attachments: Vec<_> = items("networks")?.iter().map(attachment).collect::<Option<_>>()?;
-    if let Some(field) =
-        section.field("published").filter(|_| attachments.is_empty() && section.field("only").is_none())
-    {
-        return field.refuse("is for a node with `networks`", "expected that key too");
-    }
-    Some(Wiring { attachments, published: items("published")?.iter().map(published).collect::<Option<_>>()? })
+pub(super) fn attachments() -> Type<Vec<Attachment>> {
+    limited(NetworkKeys::table().and_then(attachment).list("networks"))
 }
 
-fn attachment(item: &Field<'_>) -> Option<Attachment> {
+pub(super) fn published_ports() -> Type<Vec<Published>> {
+    limited(text().and_then(published).list("published"))
+}
+
+fn limited<T: 'static>(list: Type<Vec<T>>) -> Type<Vec<T>> {
+    list.with(json!({ "maxItems": MOST })).and_then(|items, field| match items.len() {
+        ..=MOST => Some(items),
+        _ => field.refuse("is too long", format!("expected at most {MOST}")),
+    })
+}
+
+fn attachment(keys: NetworkKeys, item: &Field<'_>) -> Option<Attachment> {
     const EXAMPLE: &str = "expected an address of IPv4 in a network of /8 to /30, such as \"172.18.0.2/16\"";
-    let section = item.section(&item.path, KEYS)?;
-    let field = section.required("address", "address = \"172.18.0.2/16\"")?;
-    let text = field.text()?;
-    let mut own = subnet(text).or_else(|| field.refuse(format!("is {text:?}"), EXAMPLE))?;
-    if let Some(field) = section.field("gateway") {
-        let gateway = field.text()?.parse().ok().filter(|gateway| own.contains(*gateway));
-        own.gateway =
-            Some(gateway.or_else(|| {
-                field.refuse("is not in the network", format!("expected an address in {text}"))
-            })?);
+    let NetworkKeys { address: text, gateway, mut names, is_internal } = keys;
+    let refuse = |expected| item.get("address")?.refuse(format!("is {text:?}"), expected);
+    let mut own = subnet(&text).or_else(|| refuse(EXAMPLE))?;
+    if let Some(gateway) = gateway {
+        own.gateway = gateway.parse().ok().filter(|gateway| own.contains(*gateway));
+        if own.gateway.is_none() {
+            return item
+                .get("gateway")?
+                .refuse("is not in the network", format!("expected an address in {text}"));
+        }
     }
     if [own.gateway, Some(own.broadcast())].contains(&Some(own.address)) {
-        return field.refuse(
-            format!("is {text:?}"),
-            "expected another address than the gateway's and that for broadcast",
-        );
+        return refuse("expected another address than the gateway's and that for broadcast");
     }
-    own.names = texts(&section, "names")?.unwrap_or_default();
     let is_name = |name: &String| {
         name.len() < 254
             && name.split('.').all(|label| (1..64).contains(&label.len()))
             && !name.contains(char::is_whitespace)
     };
     // Nobody could ask for the others.
-    own.names.retain(is_name);
-    own.is_internal = section.field("internal").map_or(Some(false), |field| field.truth())?;
-    Some(own)
+    names.retain(is_name);
+    Some(Attachment { names, is_internal, ..own })
 }
 
-fn published(item: &Field<'_>) -> Option<Published> {
-    let text = item.text()?;
+fn published(text: String, item: &Field<'_>) -> Option<Published> {
     let port = |text: &str| text.parse().ok().filter(|port| (1..u16::MAX).contains(port));
     let read = || match text.split(':').collect::<Vec<_>>()[..] {
         [own, target] => Some(Published { address: None, port: port(own)?, target: port(target)? }),
@@ -114,41 +94,5 @@ fn published(item: &Field<'_>) -> Option<Published> {
     };
     read().or_else(|| {
         item.refuse(format!("is {text:?}"), "expected \"PORT:TARGET\" or \"ADDRESS:PORT:TARGET\"")
-    })
-}
-
-/// Why the networks of all nodes and jobs do not fit together, if so.
-pub(super) fn conflict(layout: &Layout<'_>) -> Option<String> {
-    let nodes = layout.roster.iter().zip(layout.of_nodes());
-    let all: Vec<_> = nodes
-        .chain(layout.jobs.iter().map(|job| (&job.name, &job.spec)))
-        .map(|(id, spec)| (id, &spec.wiring))
-        .collect();
-    let (with, _) = all.iter().find(|(_, wiring)| !wiring.attachments.is_empty())?;
-    if let Some((without, _)) = all.iter().find(|(_, wiring)| wiring.attachments.is_empty()) {
-        return Some(format!("{with} has `networks`, and {without} has none"));
-    }
-    let attached: Vec<_> =
-        all.iter().flat_map(|(id, wiring)| wiring.attachments.iter().map(move |it| (id, it))).collect();
-    for (at, (id, own)) in attached.iter().enumerate() {
-        for (other, its) in
-            attached[..at].iter().filter(|(_, its)| own.contains(its.address) || its.contains(own.address))
-        {
-            if own.address == its.address {
-                return Some(format!("{other} and {id} have the address {}", own.address));
-            }
-            if (own.bits, own.gateway) != (its.bits, its.gateway) || id == other {
-                return Some(format!(
-                    "the networks of {} at {other} and of {} at {id} overlap",
-                    its.address, own.address
-                ));
-            }
-        }
-    }
-    let published: Vec<_> =
-        all.iter().flat_map(|(id, wiring)| wiring.published.iter().map(move |it| (id, it.port))).collect();
-    published.iter().enumerate().find_map(|(at, (id, port))| {
-        let (other, _) = published[..at].iter().find(|(_, earlier)| earlier == port)?;
-        Some(format!("{other} and {id} publish the port {port}"))
     })
 }

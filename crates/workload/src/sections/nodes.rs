@@ -5,12 +5,12 @@ use std::path::Path;
 
 use super::each_node::{self, NodeTable};
 use super::templates::Trial;
-use super::{cluster, group, image, job, maintenance, needs, networks, setup};
+use super::{cluster, group, image, job, maintenance, needs, setup};
 use crate::fault::roster::Roster;
-use crate::{ClusterSpec, Group, Job, Layout, Needs, SetupStep};
+use crate::{ClusterSpec, Group, Job, Layout, Needs, SetupStep, Workload};
 use clients::client::program::JSON_LINES;
 use clients::client::{Protocol, Transport, maelstrom};
-use config::{Field, Section, Table, Val};
+use config::{Field, Keys, Section, Table, Val, list};
 use histories::history::Maintenance;
 
 /// Each part is `None` or empty if a mistake was reported in it.
@@ -31,19 +31,19 @@ pub(crate) fn nodes<'a>(
     (top, root): (&Section<'a>, &'a Table),
     section: &Section<'a>,
     vars: Option<&BTreeMap<String, String>>,
-    (file, workload_dir): (&Path, &Path),
+    file: &Path,
 ) -> Nodes {
     let ids = cluster::nodes(section);
     let mistakes = top.sink().count();
-    let mut cluster = cluster::cluster(section, ids.clone(), workload_dir, vars);
+    let mut cluster = cluster::cluster(section, ids.clone(), vars);
     // A mistake of the common keys would be told again for each node.
     let common = root.table("cluster").filter(|_| top.sink().count() == mistakes);
     let tables = node_tables(section, common.zip(ids.as_deref()));
     let own = open(tables.as_deref(), top);
-    let each = tables.as_ref().and_then(|_| decode_each(&own, ids.as_deref()?, workload_dir, vars));
+    let each = tables.as_ref().and_then(|_| decode_each(&own, ids.as_deref()?, vars));
     cluster = cluster.zip(each).map(|(cluster, each)| ClusterSpec { each, ..cluster });
     let decoded = match top.field("group").zip(ids.as_ref()) {
-        Some((field, ids)) => group::groups(&field, ids, workload_dir, vars),
+        Some((field, ids)) => group::groups(&field, ids, vars),
         None => Some(Vec::new()),
     };
     let (Some(ids), Some(decoded)) = (ids, decoded) else { return Nodes::default() };
@@ -51,11 +51,7 @@ pub(crate) fn nodes<'a>(
     let of_group = |(group, section): (&Group, &Section<'_>)| {
         let items = top.field("group").and_then(|field| field.items("tables")).unwrap_or_default();
         let common = items.iter().find_map(|item| match &item.node.val {
-            Val::Table(table)
-                if table
-                    .get("name")
-                    .is_some_and(|name| matches!(&name.node.val, Val::Text(name) if *name == group.name)) =>
-            {
+            Val::Table(table) if table.get("name").is_some_and(|name| name.node.val.is_word(&group.name)) => {
                 Some(table)
             }
             _ => None,
@@ -67,14 +63,13 @@ pub(crate) fn nodes<'a>(
     };
     let of_groups: Vec<_> = of_groups.iter().map(|tables| open(Some(tables), top)).collect();
     for (group, own) in groups.iter_mut().zip(&of_groups) {
-        let Some(each) = decode_each(own, &group.spec.nodes, workload_dir, vars) else {
+        let Some(each) = decode_each(own, &group.spec.nodes, vars) else {
             return Nodes::default();
         };
         group.spec.each = each;
     }
     let mut roster = group::roster(&ids, &groups);
-    let decoded =
-        top.field("job").map_or(Some(Vec::new()), |field| job::jobs(&field, &roster, workload_dir, vars));
+    let decoded = top.field("job").map_or(Some(Vec::new()), |field| job::jobs(&field, &roster, vars));
     let Some((jobs, of_jobs)) = decoded.map(|jobs| jobs.into_iter().unzip::<_, _, Vec<Job>, Vec<_>>()) else {
         return Nodes::default();
     };
@@ -91,12 +86,12 @@ pub(crate) fn nodes<'a>(
     {
         let Some(cluster) = &mut cluster else { break };
         match cluster.each.is_empty() {
-            true => upgrade(cluster, section, (&version, &field), workload_dir),
+            true => upgrade(cluster, section, (&version, &field)),
             false => cluster
                 .each
                 .iter_mut()
                 .zip(&own)
-                .for_each(|(spec, own)| upgrade(spec, own, (&version, &field), workload_dir)),
+                .for_each(|(spec, own)| upgrade(spec, own, (&version, &field))),
         }
     }
     roster.versions = versions.keys().cloned().collect();
@@ -121,7 +116,7 @@ pub(crate) fn nodes<'a>(
         };
         let has_client_program = root.table("client").is_some_and(|client| {
             client.get("command").is_some()
-                || client.get("protocol").is_some_and(|entry| super::client::is_library(&entry.node.val))
+                || client.get("protocol").is_some_and(|entry| entry.node.val.is_word(JSON_LINES))
         });
         let is_installed = top.field("needs").is_none() && cluster.offer().has(checks::Capability::Folders);
         let trial = Trial { layout, root, is_installed, has_client_program };
@@ -139,13 +134,14 @@ pub(crate) fn nodes<'a>(
             trial.job(section, job);
             group::check_order(section, &[&job.name], &layout);
         }
-        if let Some(why) = networks::conflict(&layout) {
+        if let Some(why) = conflict_of_networks(&layout) {
             section.fail(why, "expected `networks` that fit together", None);
         }
         trial.commands(top);
+        let is_installed = trial.is_installed && cluster.outside.is_none();
         steps = top
             .field("setup")
-            .and_then(|field| setup::setup(&field, &layout, trial.is_installed && cluster.outside.is_none()));
+            .and_then(|field| field.each_table(|item| setup::step(item, &layout, is_installed)));
         let needs_networks = !groups.is_empty() || layout.of_nodes().any(|spec| !spec.fixed_ports.is_empty());
         if let Some(field) = section.field("host-network").filter(|_| cluster.host_network && needs_networks)
         {
@@ -169,13 +165,13 @@ fn node_tables(section: &Section<'_>, common: Option<(&Table, &[String])>) -> Op
     let Some(field) = section.field("only") else { return Some(Vec::new()) };
     let (table, ids) = common?;
     let mut table = table.clone();
-    table.entries.retain(|entry| cluster::KEYS.iter().any(|key| key.name == entry.key));
-    each_node::tables(&field, (&table, cluster::KEYS), ids)
+    table.entries.retain(|entry| ClusterSpec::keys().iter().any(|key| key.name == entry.key));
+    each_node::tables(&field, (&table, ClusterSpec::keys()), ids)
 }
 
 fn open<'a>(tables: Option<&'a [NodeTable]>, top: &Section<'a>) -> Vec<Section<'a>> {
     let section = |NodeTable { path, at, table }: &'a NodeTable| {
-        Section::open(path, table, at, cluster::KEYS, top.sink())
+        Section::open(path, table, at, ClusterSpec::keys(), top.sink())
     };
     tables.into_iter().flatten().map(section).collect()
 }
@@ -183,26 +179,20 @@ fn open<'a>(tables: Option<&'a [NodeTable]>, top: &Section<'a>) -> Vec<Section<'
 fn decode_each(
     own: &[Section<'_>],
     ids: &[String],
-    workload_dir: &Path,
     vars: Option<&BTreeMap<String, String>>,
 ) -> Option<Vec<ClusterSpec>> {
-    own.iter().map(|own| cluster::cluster(own, Some(ids.to_vec()), workload_dir, vars)).collect()
+    own.iter().map(|own| cluster::cluster(own, Some(ids.to_vec()), vars)).collect()
 }
 
 /// Gives the nodes of `section` the image that `field` names for a version.
-fn upgrade(
-    spec: &mut ClusterSpec,
-    section: &Section<'_>,
-    (version, field): (&str, &Field<'_>),
-    workload_dir: &Path,
-) {
+fn upgrade(spec: &mut ClusterSpec, section: &Section<'_>, (version, field): (&str, &Field<'_>)) {
     let Some(first) = &spec.container else {
         return field.fail(
             "is for nodes in an image",
             "expected `image` or `build` in [cluster], or a variable of that name in [vars]",
         );
     };
-    let Some((new, command)) = image::of_image(section, field, workload_dir) else { return };
+    let Some((new, command)) = image::of_image(section, field) else { return };
     if (new.user.uid, new.user.gid, &new.workdir, new.image.owner)
         != (first.user.uid, first.user.gid, &first.workdir, first.image.owner)
     {
@@ -245,4 +235,77 @@ pub(crate) fn refuse_protocol(
 /// Whether nodes are asked through their standard input.
 pub(crate) fn is_on_pipes(protocol: &Protocol) -> bool {
     [maelstrom::NAME, JSON_LINES].contains(&protocol.name()) || protocol.transport() == Transport::Stdio
+}
+
+/// Why the networks of all nodes and jobs do not fit together, if so.
+fn conflict_of_networks(layout: &Layout<'_>) -> Option<String> {
+    let nodes = layout.roster.iter().zip(layout.of_nodes());
+    let all: Vec<_> = nodes
+        .chain(layout.jobs.iter().map(|job| (&job.name, &job.spec)))
+        .map(|(id, spec)| (id, &spec.wiring))
+        .collect();
+    let (with, _) = all.iter().find(|(_, wiring)| !wiring.attachments.is_empty())?;
+    if let Some((without, _)) = all.iter().find(|(_, wiring)| wiring.attachments.is_empty()) {
+        return Some(format!("{with} has `networks`, and {without} has none"));
+    }
+    let attached: Vec<_> =
+        all.iter().flat_map(|(id, wiring)| wiring.attachments.iter().map(move |it| (id, it))).collect();
+    for (at, (id, own)) in attached.iter().enumerate() {
+        for (other, its) in
+            attached[..at].iter().filter(|(_, its)| own.contains(its.address) || its.contains(own.address))
+        {
+            if own.address == its.address {
+                return Some(format!("{other} and {id} have the address {}", own.address));
+            }
+            if (own.bits, own.gateway) != (its.bits, its.gateway) || id == other {
+                return Some(format!(
+                    "the networks of {} at {other} and of {} at {id} overlap",
+                    its.address, own.address
+                ));
+            }
+        }
+    }
+    let published: Vec<_> =
+        all.iter().flat_map(|(id, wiring)| wiring.published.iter().map(move |it| (id, it.port))).collect();
+    published.iter().enumerate().find_map(|(at, (id, port))| {
+        let (other, _) = published[..at].iter().find(|(_, earlier)| earlier == port)?;
+        Some(format!("{other} and {id} publish the port {port}"))
+    })
+}
+
+/// Reports hosts that do not fit the nodes.
+pub(crate) fn check_hosts(section: &Section<'_>, workload: &Workload) {
+    let Workload { cluster, roster, .. } = workload;
+    let expected = format!("expected {}", list(&roster.nodes, "or"));
+    for table in ["hosts", "addresses"].into_iter().filter_map(|key| section.field(key)?.entries("a table")) {
+        for (_, field) in table.iter().filter(|(entry, _)| !roster.contains(&entry.key)) {
+            field.fail("is for a node that this workload does not have", expected.clone());
+        }
+    }
+    let Some(field) = section.field("hosts") else {
+        return section.reject("addresses", "is for nodes on hosts", "expected `hosts` too");
+    };
+    let missing: Vec<&String> = roster.iter().filter(|node| !cluster.hosts.contains_key(*node)).collect();
+    if !missing.is_empty() {
+        field.fail(
+            format!("has no host for {}", list(&missing, "and")),
+            "expected one for each node; nodes may share a host",
+        );
+    }
+    let mut first_ports = BTreeMap::new();
+    for (place, node) in roster.iter().enumerate().filter(|_| missing.is_empty()) {
+        let port = workload.layout().own_port(place);
+        if let Some(other) = first_ports.insert((cluster.hosts.get(node), port), node) {
+            field.fail(
+                format!("has one host for {other} and {node}, which both have port {port}"),
+                "expected a host for each, or no `same-port`",
+            );
+        }
+    }
+    if !cluster.shared.is_empty() && histories::sorted(cluster.hosts.values()).len() > 1 {
+        field.fail("cannot be combined with `shared`", "expected one host for all nodes, or no `shared`");
+    }
+    if !cluster.at.is_empty() {
+        field.fail("cannot be combined with `at`", "expected at most one of them");
+    }
 }

@@ -7,34 +7,20 @@ use crate::ClientProgram;
 use crate::fault::CLIENTS;
 use crate::render::render_program;
 use clients::load::LoadSpec;
+use config::Field;
 use config::built_in::program_instead_of;
-use config::{Field, Section};
 use loads::Replica;
-
-/// The keys of `[client]` that only a program has.
-pub(super) const OWN_KEYS: [&str; 3] = ["shared", "failover", "ready"];
 
 /// The most clients that each get a process.
 pub(super) const MAX_PROCESSES: u32 = 256;
 
-/// Reads the keys of a program, and finds it relative to `workload_dir` or the current directory.
-pub(super) fn program(
-    section: &Section<'_>,
-    command: &Field<'_>,
-    vars: Option<&BTreeMap<String, String>>,
-    workload_dir: &Path,
-) -> Option<ClientProgram> {
-    for key in ["protocol", "version"] {
-        if let Some(field) = section.field(key) {
-            field.fail(
-                "does not go with `client.command`",
-                format!("expected one of them: `--unset client.{key}` removes this one"),
-            );
-        }
-    }
-    let [shared, failover, ready] =
-        OWN_KEYS.map(|key| section.field(key).and_then(|field| field.truth()).unwrap_or_default());
-    let argv = render_program(command.text()?, vars?, &[workload_dir, Path::new(".")]);
+/// The name and the text of each built-in file that a command names.
+type BuiltIn = Vec<(String, &'static str)>;
+
+/// Renders `command`, and finds its files relative to the workload or the current directory.
+pub(super) fn words(command: &Field<'_>, vars: &BTreeMap<String, String>) -> Option<(Vec<String>, BuiltIn)> {
+    let workload_dir = command.sink.folder;
+    let argv = render_program(command.text()?, vars, &[workload_dir, Path::new(".")]);
     let mut argv = argv.map_err(|error| command.fail(error.message, error.hint)).ok()?;
     let mut built_in = Vec::new();
     for word in &mut argv {
@@ -44,7 +30,7 @@ pub(super) fn program(
             built_in.push((word.clone(), text));
         }
     }
-    Some(ClientProgram { built_in, argv, shared, failover, ready })
+    Some((argv, built_in))
 }
 
 /// Reports what a program cannot do with these nodes and this load.

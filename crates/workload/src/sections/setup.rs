@@ -1,47 +1,32 @@
 //! `[[setup]]`: steps performed once, when all nodes are ready and before the load starts.
 
-use serde_json::{Value as Json, json};
-
-use super::text_schema;
 use crate::render::{check_program, render_step};
 use crate::{Action, Layout, SetupStep};
-use config::{Field, Key, Val, did_you_mean, key, list, table_schema};
+use config::types::text;
+use config::{Field, Keys, did_you_mean, keys, list};
 
-const KEYS: &[Key] = &[
-    key("run", "a command: a template, split into words as in a shell", text_schema),
-    key("request", "an HTTP request to the node: method and path, a template", text_schema),
-    key("body", "the body of the request, a template", text_schema),
-    key("node", "the node that runs the command or receives the request (default: the first)", text_schema),
-];
-
-/// The schema of `setup`.
-pub(crate) fn schema() -> Json {
-    let mut table = table_schema(KEYS, &[]);
-    table["oneOf"] = json!([{ "required": ["run"] }, { "required": ["request"] }]);
-    json!({ "type": "array", "items": table })
+keys! {
+    pub(crate) struct StepKeys in "[[setup]]" {
+        /// a command: a template, split into words as in a shell
+        "run" = text();
+        /// an HTTP request to the node: method and path, a template
+        "request" = text();
+        /// the body of the request, a template
+        "body" body: Option<String> = text();
+        /// the node that runs the command or receives the request (default: the first)
+        "node" = text();
+    }
 }
 
-/// Reads `setup`, an array of tables. Validates each step by rendering it with example values. `is_installed`: whether
-/// its program must be found now.
-pub(crate) fn setup(field: &Field<'_>, layout: &Layout<'_>, is_installed: bool) -> Option<Vec<SetupStep>> {
-    let Val::List(_) = field.node.val else {
-        return field.wrong_type("[[setup]]: a table in double brackets");
-    };
-    let items = field.items("tables")?;
-    let steps: Vec<_> = items.iter().map(|item| step(item, layout, is_installed)).collect();
-    steps.into_iter().collect()
-}
-
-fn step(item: &Field<'_>, layout: &Layout<'_>, is_installed: bool) -> Option<SetupStep> {
-    let section = item.section("[[setup]]", KEYS)?;
+/// Reads one `[[setup]]`, and validates it by rendering it with example values. `is_installed`: whether its program must be
+/// found now.
+pub(crate) fn step(item: &Field<'_>, layout: &Layout<'_>, is_installed: bool) -> Option<SetupStep> {
+    let section = StepKeys::open(item)?;
     let node = match section.field("node") {
         Some(field) => node(&field, layout.roster)?,
         None => 0,
     };
-    let body = match section.field("body") {
-        Some(field) => Some(field.text()?.to_owned()),
-        None => None,
-    };
+    let StepKeys { body } = StepKeys::read(&section)?;
     let (field, action) = match (section.field("run"), section.field("request"), body) {
         (Some(run), None, None) => {
             let command = run.text()?.to_owned();
@@ -56,7 +41,7 @@ fn step(item: &Field<'_>, layout: &Layout<'_>, is_installed: bool) -> Option<Set
         }
         _ => {
             // An unknown key was reported already and is the likely cause.
-            if section.fields().all(|(entry, _)| KEYS.iter().any(|key| key.name == entry.key)) {
+            if section.fields().all(|(entry, _)| StepKeys::keys().iter().any(|key| key.name == entry.key)) {
                 let expected = "expected either `run` or `request`, with its `body`";
                 section.fail("this [[setup]] is not exactly one step", expected, None);
             }

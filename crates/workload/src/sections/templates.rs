@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use crate::render::{check_command, check_program, render_command, render_job, render_with};
 use crate::{Job, Layout, Situation};
-use config::{Entry, Field, Node, Section, Table, Val};
+use config::{Field, Section, Table, Val};
 
 /// What the templates are rendered with.
 pub(crate) struct Trial<'a> {
@@ -40,7 +40,7 @@ impl<'a> Trial<'a> {
                     let part = |table: &str| {
                         let name =
                             error.key.strip_prefix("cluster.")?.strip_prefix(table)?.strip_prefix('.')?;
-                        section.field(table).and_then(|field| entry_field(&field, name))
+                        section.field(table).and_then(|field| field.get(name))
                     };
                     return error.error.report(
                         &["env", "files", "commands-outside"].into_iter().find_map(part).unwrap_or(command),
@@ -78,20 +78,20 @@ impl<'a> Trial<'a> {
     pub fn commands(&self, top: &Section<'a>) {
         let Some(first) = self.layout.roster.first() else { return };
         for (key, variable) in [("join", "joining"), ("leave", "leaving")] {
-            let command = top.field("members").and_then(|members| entry_field(&members, key));
+            let command = top.field("members").and_then(|members| members.get(key));
             command
                 .iter()
                 .for_each(|command| self.command(command, 0, Some((variable.to_owned(), first.clone()))));
         }
         let is_table = |field: &Field<'_>| matches!(field.node.val, Val::Table(_));
         let named = top.field("commands").filter(is_table).and_then(|field| field.entries("a table"));
-        let drawn = top.field("chaos").and_then(|chaos| entry_field(&chaos, "fault"));
+        let drawn = top.field("chaos").and_then(|chaos| chaos.get("fault"));
         let lists =
             top.field("fault").into_iter().chain(drawn).filter(|it| matches!(it.node.val, Val::List(_)));
         let faults = lists.filter_map(|field| field.items("tables")).flatten();
-        let runs = faults.filter_map(|fault| entry_field(&fault, "run"));
+        let runs = faults.filter_map(|fault| fault.get("run"));
         for table in named.into_iter().flatten().map(|(_, field)| field).chain(runs) {
-            if let Some(request) = entry_field(&table, "request") {
+            if let Some(request) = table.get("request") {
                 if !self.has_client_program {
                     request.fail(
                         "goes to a client program, and there is none",
@@ -100,7 +100,7 @@ impl<'a> Trial<'a> {
                 }
                 continue;
             }
-            let commands = ["command", "undo"].into_iter().filter_map(|key| entry_field(&table, key));
+            let commands = ["command", "undo"].into_iter().filter_map(|key| table.get(key));
             let place = self.first_place(&table);
             commands.for_each(|command| self.command(&command, place, None));
         }
@@ -109,7 +109,7 @@ impl<'a> Trial<'a> {
     /// The place of a node at which the command of `table` may run.
     fn first_place(&self, table: &Field<'_>) -> usize {
         let roster = self.layout.roster;
-        let word = match entry_field(table, "node").map(|field| &field.node.val) {
+        let word = match table.get("node").map(|field| &field.node.val) {
             Some(Val::List(items)) => items.first().map(|item| &item.val),
             other => other,
         };
@@ -148,14 +148,8 @@ impl<'a> Trial<'a> {
             Some(Field { path: name.to_owned(), node: &self.root.get(name)?.node, sink: command.sink })
         };
         match self.layout.versions.get(&now.version).and_then(has_it) {
-            Some(name) => entry_field(&entry_field(&table("versions")?, &now.version)?, name),
-            None => entry_field(&table("vars")?, has_it(self.layout.vars)?),
+            Some(name) => table("versions")?.get(&now.version)?.get(name),
+            None => table("vars")?.get(has_it(self.layout.vars)?),
         }
     }
-}
-
-pub(super) fn entry_field<'a>(field: &Field<'a>, name: &str) -> Option<Field<'a>> {
-    let Node { val: Val::Table(table), .. } = field.node else { return None };
-    let Entry { node, .. } = table.get(name)?;
-    Some(Field { path: format!("{}.{name}", field.path), node, sink: field.sink })
 }

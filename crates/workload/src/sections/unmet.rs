@@ -109,7 +109,7 @@ pub(crate) fn check(top: &Section<'_>, workload: &Workload, protocol: &Protocol)
 fn find<'a>(top: &Section<'a>, path: &str) -> Option<Field<'a>> {
     let mut keys = path.split('.');
     let first = top.field(keys.next()?);
-    keys.try_fold(first?, |field, key| super::templates::entry_field(&field, key))
+    keys.try_fold(first?, |field, key| field.get(key))
 }
 
 /// Only those that are refused.

@@ -4,8 +4,8 @@
 
 use std::fmt::Write as _;
 
+use config::types::duration_schema;
 use serde_json::Value as Json;
-use workload::fault::kinds::duration_schema;
 use workload::fault::target::Target;
 use workload::schema::schema;
 

@@ -9,10 +9,10 @@ use tracer::Skew;
 use super::kind::{Effect, Fault, FaultKind, node, optional, table};
 use crate::fault::Demand;
 use crate::fault::draw::Draw;
-use crate::fault::duration::duration_schema;
 use crate::fault::fold::MAX_JUMP_NS;
 use crate::fault::target::Target;
 use checks::Capability;
+use config::types::duration_schema;
 use config::units::{self, show_duration};
 use config::{Field, Key, Val, key, table_schema};
 

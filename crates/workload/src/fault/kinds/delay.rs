@@ -7,9 +7,9 @@ use serde_json::json;
 
 use super::kind::{Fault, FaultKind};
 use crate::fault::Impairment;
-use crate::fault::duration::duration_schema;
 use crate::fault::links::{FROM, LinkFault, Links, TO};
 use checks::Capability;
+use config::types::duration_schema;
 use config::units::show_duration;
 use config::{Field, Key, key, table_schema};
 

@@ -8,9 +8,9 @@ use tracer::Disk;
 use super::kind::{Effect, Fault, FaultKind, node, optional, table, truth_schema};
 use crate::fault::Demand;
 use crate::fault::draw::Draw;
-use crate::fault::duration::duration_schema;
 use crate::fault::target::Target;
 use checks::Capability;
+use config::types::duration_schema;
 use config::units::show_duration;
 use config::{Field, Key, Val, key, table_schema};
 

@@ -1,7 +1,6 @@
 //! All kinds of faults: their syntax and the demands they expand to. One file per fault; see [`FAULTS`].
 
 pub use super::draw::Draw;
-pub use super::duration::duration_schema;
 pub(super) use kind::table;
 pub use kind::{Decode, Effect, Fault, FaultKind};
 pub(super) use membership::ANY_OUTSIDER;

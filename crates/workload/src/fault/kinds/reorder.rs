@@ -6,9 +6,9 @@ use std::time::Duration;
 use super::datagram_fault;
 use super::kind::{Fault, FaultKind};
 use crate::fault::Impairment;
-use crate::fault::duration::duration_schema;
 use crate::fault::links::{FROM, TO};
 use checks::Capability;
+use config::types::duration_schema;
 use config::{Field, Key, key};
 
 pub(super) static REORDER: FaultKind = FaultKind {

@@ -46,10 +46,6 @@ fn write_pages(command: &clap::Command, files: &mut OwnFiles) -> io::Result<()> 
     let (page, mut text) = (clap_mangen::Man::new(command.clone()), Vec::new());
     page.render(&mut text)?;
     let name = PathBuf::from(page.get_filename());
-    // Earlier versions and the release archive install pages without a list of them.
-    if std::fs::read_to_string(files.root().join(&name)).is_ok_and(|there| there.contains("\n.TH harness")) {
-        files.adopt(&name)?;
-    }
     files.write(&name, &String::from_utf8_lossy(&text))?;
     command.get_subcommands().filter(|it| !it.is_hide_set()).try_for_each(|it| write_pages(it, files))
 }

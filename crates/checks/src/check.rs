@@ -11,9 +11,6 @@ use loads::{LOADS, Load, OpSpec, Replica};
 pub struct Check {
     /// Name in `[checks]`.
     pub name: &'static str,
-    /// Whether a user's checker may have this name, and then takes its place. That holds for each new check, as somebody's
-    /// workload may use the name already.
-    pub yields_name: bool,
     /// The promise that it checks, in one sentence.
     pub about: &'static str,
     /// How it judges a recorded history for which no checks were named. `None`: not at all, because the history does not
@@ -147,7 +144,6 @@ impl Check {
     /// A check of the values of keys, asked of every recorded history.
     pub(crate) const DEFAULT: Check = Check {
         name: "",
-        yields_name: false,
         about: "",
         default_mode: |_| Some(CheckMode::Required),
         is_of_every_run: false,

@@ -181,9 +181,11 @@ fn check_row(run: &Run, (name, mode, result): Checked) -> CheckRow {
     let reporters: Vec<&str> =
         run.history.declared.maelstrom.as_deref().into_iter().chain([name.as_str()]).collect();
     let built_in = checks::find_beside(&run.history.declared.checkers, &name);
+    let own = run.history.declared.checkers.iter().find(|checker| checker.name == name);
+    let is_own = own.is_some() || checks::own::is_own(&name);
     let is_of_assertions = built_in.is_some_and(|check| check.keys_are_assertions);
     let make = if is_of_assertions { violation_row::of_assertion } else { violation_row::row };
-    let headline = |kind| match built_in.is_none() && checks::own::is_free(&name) {
+    let headline = |kind| match is_own {
         true => checks::own::headline(&name, &result, kind),
         false => result.headline(kind, &reporters),
     };
@@ -192,16 +194,13 @@ fn check_row(run: &Run, (name, mode, result): Checked) -> CheckRow {
         ..make(run, violation, headline(violation.kind))
     };
     let violations = result.violations.iter().map(row).collect();
-    let own = run
-        .history
-        .declared
-        .checkers
-        .iter()
-        .find(|checker| checker.name == name)
-        .map(|checker| &*checker.about);
     CheckRow {
-        built_in: built_in.is_some_and(|check| check.yields_name),
-        promise: built_in.map(|check| check.about).or(own).unwrap_or_default().to_owned(),
+        built_in: Some(!is_own),
+        promise: built_in
+            .map(|check| check.about)
+            .or(own.map(|checker| &*checker.about))
+            .unwrap_or_default()
+            .to_owned(),
         name,
         mode,
         verdict: result.verdict,

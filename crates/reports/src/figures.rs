@@ -316,7 +316,7 @@ mod tests {
         let check = |count| CheckRow {
             name: "log".into(),
             promise: String::new(),
-            built_in: false,
+            built_in: None,
             mode: checks::CheckMode::Required,
             verdict: checks::Verdict::Valid,
             reason: None,

@@ -79,7 +79,7 @@ impl Finding {
     pub fn of_violation(check: &CheckRow, violation: &ViolationRow) -> Self {
         Finding {
             kind: violation.kind.clone(),
-            title: violations::headline(violation).unwrap_or_else(|| violations::title(violation)),
+            title: violations::headline(violation),
             checks: vec![check.name.clone()],
             is_allowed: matches!(check.mode, CheckMode::Reported | CheckMode::ExpectedToFail),
             is_own: check.is_own(),

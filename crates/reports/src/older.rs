@@ -1,12 +1,23 @@
-//! Results up to 0.2.0 have some facts only in their sentences. Nothing else reads those, and the words here never change.
+//! Completes the results of earlier versions, which have some facts only in their sentences. The words here never change.
 
-use super::results::{FaultRow, Results};
+use super::results::{CheckRow, FaultRow, Results};
 use checks::evidence::{Because, Entry};
 use checks::isolation::{Edge, is_cycle};
+
+/// The checks whose names no checker of a user could have up to 0.3.0. Their rows lack `built_in`.
+const RESERVED: &str = "convergence lww read-your-writes monotonic-reads monotonic-writes writes-follow-reads \
+    durability quorum leader staleness availability served always-served recovery crashes forbidden-lines \
+    assertions total-order same-order causal-order fifo-order log kafka listed-offsets committed-offsets \
+    committed-visible watch own-writes replication same-reads echo replies goals linearizability sequential \
+    causal-convergence causal regular safe set set-visible counter counter-visible unique-ids queue \
+    at-least-once at-most-once queue-order lock fencing bank bank-total strict-serializable \
+    strong-session-serializable serializable strong-snapshot-isolation strong-session-snapshot-isolation \
+    snapshot-isolation repeatable-read read-atomic read-committed read-uncommitted";
 
 impl Results {
     /// Fills the fields that such results lack, and leaves later ones as they are.
     pub(crate) fn complete_older(&mut self) {
+        self.checks.iter_mut().for_each(complete_check);
         if self.evidence.is_empty() {
             let idle = self
                 .why
@@ -29,6 +40,18 @@ impl Results {
             let picture = violation.diagram.as_deref().filter(|_| is_cycle(&violation.kind));
             violation.cycle = picture.map(cycle).unwrap_or_default();
         }
+    }
+}
+
+fn complete_check(check: &mut CheckRow) {
+    let is_built_in =
+        *check.built_in.get_or_insert_with(|| RESERVED.split(' ').any(|name| name == check.name));
+    let listed: Vec<String> = check.violations.iter().map(|violation| violation.kind.clone()).collect();
+    let is_complete = check.violations_total <= listed.len() as u64;
+    for violation in check.violations.iter_mut().filter(|it| is_built_in && it.headline.is_empty()) {
+        let count = is_complete.then(|| listed.iter().filter(|kind| **kind == violation.kind).count() as u64);
+        let kind = checks::kinds::of(&violation.kind);
+        violation.headline = kind.map(|kind| kind.headline(&[&check.name], count)).unwrap_or_default();
     }
 }
 

@@ -6,10 +6,8 @@
 //! Only checks with the same mode are grouped.
 
 use std::cmp::Reverse;
-use std::collections::BTreeSet;
 
-use super::results::{CheckRow, ProofRow, ViolationRow};
-use super::style::one_line;
+use super::results::{CheckRow, ViolationRow};
 use super::violations;
 use checks::{CheckMode, Verdict};
 use histories::history::hash::FastMap;
@@ -17,8 +15,6 @@ use loads::{Replica, Shape};
 
 /// Kinds of findings that say that a node lacks something in the end.
 const LACKING: [&str; 5] = ["diverged", "lost-update", "wrong-tie-winner", "lost-acknowledged", "forgotten"];
-/// Maximum length of a key in a title, in characters.
-const KEY_WIDTH: usize = 24;
 
 /// A violation with the check that found it.
 pub type Found<'r> = (&'r CheckRow, &'r ViolationRow);
@@ -154,30 +150,7 @@ impl<'r> Problem<'r> {
 
     /// What went wrong: `The replicas disagree on 28 keys [diverged]`.
     pub fn title(&self) -> String {
-        violations::headline(self.first()).unwrap_or_else(|| self.title_of_older())
-    }
-
-    /// Results of earlier versions have no sentence, only keys to count: `diverged: k3` or `diverged: 28 keys`.
-    fn title_of_older(&self) -> String {
-        let first = self.first();
-        let keys: BTreeSet<&str> = self.found.iter().filter_map(|(_, found)| found.key.as_deref()).collect();
-        let hidden = self.checks().iter().any(|check| check.violations_total > check.violations.len() as u64);
-        let has_one_key =
-            self.checks().iter().all(|check| check.evidence.get("keys").is_some_and(|keys| keys == 1));
-        let what = match (keys.len(), &first.key) {
-            // The nodes that happened to serve the transactions of a cycle are not to blame for it.
-            (_, None) if first.proof.iter().any(ProofRow::is_transaction) => String::new(),
-            (0, _) | (_, None) => first.nodes.join(", "),
-            // Only one is proved in detail.
-            (1, Some(key)) if hidden && !has_one_key => format!("{} and others", one_line(key, KEY_WIDTH)),
-            (1, Some(key)) => one_line(key, KEY_WIDTH),
-            (count, _) => {
-                let unit =
-                    if self.checks().iter().all(|check| check.is_of_messages()) { "topics" } else { "keys" };
-                format!("{}{count} {unit}", if hidden { "at least " } else { "" })
-            }
-        };
-        if what.is_empty() { first.kind.clone() } else { format!("{}: {what}", first.kind) }
+        violations::headline(self.first())
     }
 
     /// The findings to write out: one per kind, and only one per set of operations.
@@ -214,6 +187,7 @@ impl CheckRow {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::results::ProofRow;
 
     /// A violation of `kind` under `key` by `node`, proved by `ops`.
     fn found(kind: &str, key: &str, node: &str, ops: &[u64], cause: &str) -> ViolationRow {
@@ -243,7 +217,7 @@ mod tests {
         CheckRow {
             name: name.to_owned(),
             promise: String::new(),
-            built_in: false,
+            built_in: None,
             mode: CheckMode::Required,
             verdict: Verdict::Invalid,
             reason: None,
@@ -264,13 +238,6 @@ mod tests {
     fn problems_found(one: ViolationRow, other: ViolationRow) -> Vec<String> {
         let checks = [check("convergence", vec![one]), check("lww", vec![other])];
         group(&checks).iter().map(|problem| format!("{}; {}", problem.title(), seen_by(problem))).collect()
-    }
-
-    #[test]
-    fn a_title_says_that_there_are_more_keys() {
-        let one = found("stale", "k", "A", &[1], "");
-        let checks = [CheckRow { violations_total: 10, ..check("linearizability", vec![one]) }];
-        assert_eq!(group(&checks)[0].title(), "stale: k and others");
     }
 
     #[test]
@@ -349,10 +316,7 @@ mod tests {
         assert_eq!(problems_found(diverged, other), ["diverged: k; convergence", "lost-update: k; lww"]);
         // Findings with the same cause are one problem regardless of their keys.
         let caused = |key, why| found("stale", key, "A", &[u64::from(key.as_bytes()[0])], why);
-        assert_eq!(
-            problems_found(caused("j", "X."), caused("k", "X.")),
-            ["stale: 2 keys; convergence and lww"]
-        );
+        assert_eq!(problems_found(caused("j", "X."), caused("k", "X.")), ["stale: j; convergence and lww"]);
         assert_eq!(
             problems_found(caused("j", "X."), caused("k", "Y.")),
             ["stale: j; convergence", "stale: k; lww"]

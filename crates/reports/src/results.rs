@@ -155,9 +155,9 @@ pub struct CheckRow {
     /// The guarantee that it checks, in one sentence.
     #[serde(default)]
     pub promise: String,
-    /// Set if it is the harness's check of a name that a user's checker may have too.
-    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
-    pub built_in: bool,
+    /// `false`: it is a checker of the user, whatever its name. Always set in the results of a run.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub built_in: Option<bool>,
     /// How its verdict affects that of the run.
     pub mode: CheckMode,
     pub verdict: Verdict,
@@ -197,7 +197,7 @@ impl CheckRow {
 
     /// Whether it is a program of the user.
     pub(super) fn is_own(&self) -> bool {
-        !self.built_in && checks::own::is_free(&self.name)
+        self.built_in == Some(false)
     }
 
     /// Whether it is only for loads whose nodes show what they hold in this way.

@@ -299,7 +299,7 @@ mod tests {
         CheckRow {
             name: "lww".into(),
             promise: String::new(),
-            built_in: false,
+            built_in: None,
             mode,
             verdict,
             reason: (verdict == Verdict::Unknown).then(|| "no write".into()),

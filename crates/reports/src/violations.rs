@@ -50,10 +50,12 @@ pub(super) fn note(mode: CheckMode) -> &'static str {
     }
 }
 
-/// Such as `The replicas disagree on 28 keys [diverged]`; `None`: the results are of an earlier version.
-pub(super) fn headline(violation: &ViolationRow) -> Option<String> {
-    let sentence = violation.headline.trim_end_matches('.');
-    (!sentence.is_empty()).then(|| format!("{sentence} [{}]", violation.kind))
+/// Such as `The replicas disagree on 28 keys [diverged]`.
+pub(super) fn headline(violation: &ViolationRow) -> String {
+    match violation.headline.trim_end_matches('.') {
+        "" => title(violation),
+        sentence => format!("{sentence} [{}]", violation.kind),
+    }
 }
 
 /// Its key, unless the proof has none: the history files broadcasts under a key of which the nodes know nothing.

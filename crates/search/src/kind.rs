@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 
 use checks::Verdict;
 use reports::assertions::quoted;
-use reports::results::{Results, ViolationRow};
+use reports::results::{CheckRow, Results, ViolationRow};
 use reports::style::clean;
 
 /// A check and one of its kinds of violation. Keys, nodes and times differ from run to run, and are no part of it.
@@ -51,9 +51,10 @@ impl ViolationKind {
             .filter(|violation| violation.kind == self.kind && violation.assertion == self.assertion)
     }
 
-    /// Whether it is a proof however slow the machine was.
-    pub fn is_timeless(&self) -> bool {
-        checks::find(&self.check).is_some_and(|check| check.timeless)
+    /// Whether it is a proof however slow the machine was. `results` are those of any run of the workload.
+    pub fn is_timeless(&self, results: &Results) -> bool {
+        let row = results.checks.iter().find(|row| row.name == self.check);
+        row.and_then(CheckRow::check).is_some_and(|check| check.timeless)
     }
 }
 

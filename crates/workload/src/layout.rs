@@ -169,17 +169,9 @@ impl<'a> Layout<'a> {
         let group = |(name, nodes): &(String, Vec<String>)| {
             (name.clone(), listed(&those(&|node| nodes.contains(node))))
         };
-        // These come before `[vars]`, as older workloads may have variables of the same names.
-        let mut values = BTreeMap::from([
-            ("members".to_owned(), listed(&those(&|node| is_own(node) && !now.outside.contains(node)))),
-            ("joined".to_owned(), Value::from(now.has_joined)),
-            (
-                "groups".to_owned(),
-                Value::from(self.roster.groups.iter().map(group).collect::<BTreeMap<_, _>>()),
-            ),
-        ]);
         let vars = self.vars.iter().chain(self.versions.get(&now.version).into_iter().flatten());
-        values.extend(vars.map(|(name, value)| (name.clone(), Value::from(value.clone()))));
+        let mut values: BTreeMap<_, _> =
+            vars.map(|(name, value)| (name.clone(), Value::from(value.clone()))).collect();
         if let Some((variable, subject)) = &now.subject {
             values.extend(
                 those(&|node| node == subject).first().map(|node| (variable.clone(), described(node))),
@@ -195,6 +187,12 @@ impl<'a> Layout<'a> {
             ("peer_addresses".to_owned(), joined("")),
             ("all".to_owned(), listed(&those(&is_own))),
             ("id".to_owned(), Value::from(id.clone())),
+            ("members".to_owned(), listed(&those(&|node| is_own(node) && !now.outside.contains(node)))),
+            ("joined".to_owned(), Value::from(now.has_joined)),
+            (
+                "groups".to_owned(),
+                Value::from(self.roster.groups.iter().map(group).collect::<BTreeMap<_, _>>()),
+            ),
         ]);
         values
     }

@@ -29,6 +29,9 @@ pub const NODE_NAMES: &[&str] = &[
     "peer_urls",
     "peer_addresses",
     "all",
+    "members",
+    "joined",
+    "groups",
     "dir",
     "harness",
 ];

@@ -54,7 +54,7 @@ impl OwnArgs {
             let names =
                 std::iter::once(stem.to_owned()).chain((2..).map(|number| format!("{stem}-{number}")));
             let is_free =
-                |name: &String| own::is_free(name) && programs.iter().all(|other| other.name != *name);
+                |name: &String| own::is_own(name) && programs.iter().all(|other| other.name != *name);
             program.name = names.into_iter().find(is_free).unwrap_or_default();
             (program.about, program.role) = (role.promise(&program.name), role);
             program.timeout_ms = u64::try_from(timeout.as_millis()).unwrap_or(u64::MAX);

@@ -8,7 +8,6 @@ use serde_json::Value as Json;
 use super::file_results::{FileResults, check_json};
 use super::{Args, Input, own};
 use checks::models::Model;
-use checks::own::is_free;
 use checks::plain::CheckOptions;
 use checks::{CHECKS, Check, CheckMode, CheckResult, Checked, Run};
 use histories::history::calls::Calls;
@@ -42,9 +41,7 @@ pub(super) fn on_history(
     let mut programs = args.programs()?;
     let names = [names, &programs.iter().map(|program| program.name.clone()).collect::<Vec<_>>()].concat();
     let declared = &mut history.declared.checkers;
-    declared.retain(|checker| {
-        is_free(&checker.name) && programs.iter().all(|program| program.name != checker.name)
-    });
+    declared.retain(|checker| programs.iter().all(|program| program.name != checker.name));
     if args.own.run_checkers {
         declared.iter_mut().for_each(|checker| args.give_time(checker));
         programs.append(declared);

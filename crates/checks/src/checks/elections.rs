@@ -15,7 +15,6 @@ use histories::history::hash::FastMap;
 
 pub static ELECTIONS: Check = Check {
     name: "elections",
-    yields_name: true,
     about: "One leader a term, elected by a majority within the time an election may take.",
     default_mode: |_| None,
     check,

@@ -116,7 +116,7 @@ pub fn find(name: &str) -> Option<&'static Check> {
 
 /// The same, unless one of the user's `checkers` has taken the name.
 pub fn find_beside(checkers: &[Checker], name: &str) -> Option<&'static Check> {
-    find(name).filter(|check| !check.yields_name || checkers.iter().all(|own| own.name != name))
+    find(name).filter(|_| checkers.iter().all(|own| own.name != name))
 }
 
 /// The checks that can judge `load`.
@@ -136,12 +136,6 @@ mod tests {
         let plain = plain::PLAIN.iter().map(|check| check.name);
         assert_eq!(histories::sorted(plain.clone()).len(), plain::REGISTRY.len());
         assert!(plain.eq(OF_OPERATIONS.iter().map(|check| check.name)));
-    }
-
-    #[test]
-    fn a_new_check_leaves_its_name_to_a_checker_that_has_it() {
-        let taken = names().into_iter().filter(|name| !crate::own::is_free(name));
-        assert_eq!(taken.count(), 63, "a new check needs `yields_name`");
     }
 
     #[test]

@@ -20,7 +20,6 @@ use histories::history::{Level, Op};
 
 pub static MONOTONIC_COPIES: Check = Check {
     name: "monotonic-copies",
-    yields_name: true,
     about: "Replicas agree in the end, and none ever replaces a value by an older one.",
     default_mode: |_| None,
     check,

@@ -16,7 +16,7 @@ pub struct Judged {
 impl Judged {
     /// What went wrong in all its violations of one kind.
     pub fn headline(&self, kind: &str, calls: &Calls) -> String {
-        if own::is_free(self.check.name) {
+        if own::is_own(self.check.name) {
             return own::headline(self.check.name, &self.result, kind);
         }
         let of_maelstrom = calls.functions.iter().map(|name| &**name).find(|name| *name == BROADCAST);

@@ -20,11 +20,6 @@ pub fn is_own(check: &str) -> bool {
     find(check).or_else(|| find_of_operations(check)).is_none()
 }
 
-/// Whether a program of the user may have this name.
-pub fn is_free(name: &str) -> bool {
-    find(name).or_else(|| find_of_operations(name)).is_none_or(|check| check.yields_name)
-}
-
 /// What went wrong in all violations of one kind that the program `name` has found. Its kinds mean what it says, even if a
 /// built-in check has one of the same name.
 pub fn headline(name: &str, result: &CheckResult, kind: &str) -> String {

@@ -148,7 +148,7 @@ impl Failure {
         violation.under.iter().filter_map(place).collect()
     }
 
-    /// Least for the row that records `fault`. Older results have no ids, so there the time decides.
+    /// Least for the row that records `fault`. Where no id fits, as after `--set` has changed the faults, the time decides.
     fn distance(&self, row: &FaultRow, fault: &ScheduledFault) -> (bool, u64) {
         let due_ms = self.load_began_ms() + fault.at.as_millis() as u64;
         (row.id != Some(fault.id), row.began_ms.abs_diff(due_ms + row.evidence.waited_ms.unwrap_or(0)))

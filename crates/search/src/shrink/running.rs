@@ -108,7 +108,7 @@ pub fn shrink(
             &is_over,
             perform,
             |_, trial| {
-                let counts = trial.overload.is_none() || failure.kind.is_timeless();
+                let counts = trial.overload.is_none() || failure.kind.is_timeless(&failure.results);
                 if let (Ok(results), Some(tally)) = (&trial.results, &mut shrinker.in_real_time) {
                     tally.add(if counts { judge(&failure.kind, results) } else { Outcome::Unclear });
                 }
@@ -183,7 +183,7 @@ impl Jobs for Shrinker<'_> {
         self.busy += trial.took;
         let end = trial.results.as_ref().ok().and_then(|results| results.settle.end);
         let lacked_time = job.is_hasty && end.is_some_and(|end| end.how != Agreement::Agreed);
-        let is_proved = |kind: &ViolationKind| !lacked_time || kind.is_timeless();
+        let is_proved = |kind: &ViolationKind| !lacked_time || kind.is_timeless(&self.failure.results);
         self.others.extend(trial.kinds().into_iter().filter(|other| other != kind && is_proved(other)));
         let outcome = trial.results.as_ref().map_or(Outcome::Unclear, |results| judge(kind, results));
         match &trial.results {
@@ -193,7 +193,7 @@ impl Jobs for Shrinker<'_> {
             }
             Ok(_) => {}
         }
-        if trial.overload.is_some() && !kind.is_timeless() {
+        if trial.overload.is_some() && !kind.is_timeless(&self.failure.results) {
             self.overloaded += 1;
         } else {
             // The report of such a run would have other violations that are none, so even a timeless one is not kept.

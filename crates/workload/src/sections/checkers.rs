@@ -44,12 +44,9 @@ pub(crate) fn checkers(table: &Field<'_>, vars: &BTreeMap<String, String>) -> Ve
 
 fn checker(entry: &Entry, field: &Field<'_>, vars: &BTreeMap<String, String>) -> Option<Checker> {
     let name = &entry.key;
-    let refuse =
-        |why: &str, expected| field.sink.fail(&entry.key_at, format!("{name:?} {why}"), expected, None);
     if !is_plain_name(name) {
-        refuse("is no name for a checker", "expected letters, digits, -, _ and .");
-    } else if !checks::own::is_free(name) {
-        refuse("is the name of a built-in check", "expected another name for your checker");
+        let title = format!("{name:?} is no name for a checker");
+        field.sink.fail(&entry.key_at, title, "expected letters, digits, -, _ and .", None);
     }
     let section = field.section(&format!("[checkers.{name}]"), CheckerKeys::keys())?;
     let CheckerKeys { by_key, about, sees, timeout_ms } = CheckerKeys::read_leniently(&section)?;

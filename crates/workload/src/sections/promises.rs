@@ -110,9 +110,9 @@ impl Workload {
 
     /// Whether a check demands that the replicas agree.
     pub fn compares_replicas(&self) -> bool {
-        self.checks
-            .iter()
-            .any(|(name, _)| checks::find(name).is_some_and(|it| it.measures == checks::Measures::Agreement))
+        let mut built_in =
+            self.checks.iter().filter_map(|(name, _)| checks::find_beside(&self.checkers, name));
+        built_in.any(|check| check.measures == checks::Measures::Agreement)
     }
 
     /// `[promises]`, with what the routes, a fixed leader and the check `served` say of service.

@@ -41,7 +41,6 @@ fn a_checker_is_required_unless_it_is_given_another_mode() {
 fn mistakes() {
     let mut page = Page(String::new());
     for (from, to) in [
-        ("checkers.seats", "checkers.bank"),
         ("checkers.seats", "checkers.'my seats'"),
         ("command = \"echo {{ limit }}\"", "comand = \"echo\""),
         ("echo {{ limit }}", "sh saets.sh"),

@@ -92,7 +92,6 @@ pub static LWW: Check = Check {
 
 pub static LAMPORT: Check = Check {
     name: "lamport",
-    yields_name: true,
     about: "Nodes exchange writes, and give each new one a timestamp above all that they have given or shown.",
     notices: &[],
     default_mode: |_| None,

@@ -30,7 +30,6 @@ use histories::history::{Fault, History, Op, Phase};
 
 pub static SERVICE: Check = Check {
     name: "service",
-    yields_name: true,
     about: "Nodes serve as the workload promises: outside faults, after the heal, and under the faults that it names.",
     default_mode: |_| None,
     is_of_every_run: true,

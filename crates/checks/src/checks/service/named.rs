@@ -45,7 +45,6 @@ pub static ALWAYS_SERVED: Check = Check {
 
 pub static LOCAL_WRITES: Check = Check {
     name: "local-writes",
-    yields_name: true,
     about: "Nodes that each give out their own versions take writes also while a peer is away.",
     check: local_writes,
     loads: &[&loads::REGISTER],
@@ -58,7 +57,6 @@ pub static MAJORITY_WRITES: Check = Check {
     about: "While a minority is away, the other nodes of a log acknowledge messages again within `elect-within`.",
     must_see: &[Sight::Answer],
     default_mode: |_| None,
-    yields_name: true,
     counted: &[("outages", "outage", "outages")],
     check: majority_writes,
     loads: &[&loads::LOG],

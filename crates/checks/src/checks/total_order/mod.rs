@@ -92,7 +92,6 @@ pub static FIFO_ORDER: Check = Check {
 
 pub static ANY_ORDER: Check = Check {
     name: "any-order",
-    yields_name: true,
     about: "Every process delivers the same messages, once.",
     check: |run| OrderLevel::Any.check(run),
     ..ORDER

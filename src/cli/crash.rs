@@ -8,7 +8,7 @@ use clap::Args;
 use super::exit::{Exit, usage};
 use super::grade::partition;
 use super::isolation::IsolationArgs;
-use super::overrides::{OverrideArgs, flags, show_assumed, show_errors};
+use super::overrides::{OverrideArgs, show_assumed, show_errors};
 use super::run::{command, print};
 use super::shrink::{rerun, time};
 use super::{EXIT_BROKEN, EXIT_INTERRUPTED, EXIT_USAGE, names};
@@ -129,7 +129,7 @@ fn perform(args: &CrashArgs, workload: &Workload) -> Exit {
     // Only the reports of a workload have this command.
     let words = std::iter::once("crash".to_owned())
         .chain(args.file.iter().map(|file| file.display().to_string()))
-        .chain(flags(&args.overrides.overrides()))
+        .chain(args.overrides.overrides().flags())
         .chain(args.isolation.flags());
     let options = Options {
         out,

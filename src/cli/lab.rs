@@ -7,7 +7,7 @@ use clap::Args;
 
 use super::exit::{Exit, broken};
 use super::isolation::IsolationArgs;
-use super::overrides::{OverrideArgs, flags, show_assumed, show_errors};
+use super::overrides::{OverrideArgs, show_assumed, show_errors};
 use super::run::{command, print};
 use super::{EXIT_USAGE, EXIT_VALID, listen};
 use checks::{Capability, counted};

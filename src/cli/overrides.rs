@@ -9,9 +9,6 @@ use checks::offer::{EXTERNAL, HOSTS, Offer};
 use clients::client::Protocol;
 use workload::{Overrides, Workload, WorkloadErrors};
 
-/// What `--compose` sets.
-const COMPOSE: &str = "compose.file=";
-
 /// Flags that change a workload.
 #[derive(Args, Clone, Debug, Default)]
 pub struct OverrideArgs {
@@ -61,7 +58,7 @@ impl OverrideArgs {
         let absolute =
             |file: &PathBuf| std::path::absolute(file).unwrap_or_else(|_| file.clone()).display().to_string();
         let files = toml::Value::from(self.compose.iter().map(absolute).collect::<Vec<_>>());
-        let compose = (!self.compose.is_empty()).then(|| format!("{COMPOSE}{files}"));
+        let compose = (!self.compose.is_empty()).then(|| format!("{}{files}", Overrides::COMPOSE));
         Overrides {
             node: self.node.clone(),
             vars: self.vars.clone(),
@@ -88,28 +85,6 @@ fn by_id(text: &str, what: &str) -> Result<String, String> {
         }
     }
     Ok(toml::Value::Table(table).to_string())
-}
-
-/// The flags for `overrides`, without the seed.
-pub fn flags(overrides: &Overrides) -> Vec<String> {
-    let Overrides { node, vars, unsets, sets, .. } = overrides;
-    let named = |flag: &'static str, values: &[String]| {
-        values.iter().flat_map(|value| [flag.to_owned(), value.clone()]).collect::<Vec<_>>()
-    };
-    let set =
-        |set: &String| match set.strip_prefix(COMPOSE).and_then(|files| files.parse::<toml::Value>().ok()) {
-            Some(toml::Value::Array(files))
-                if files.iter().all(|file| file.as_str().is_some_and(|it| it.starts_with('/'))) =>
-            {
-                named(
-                    "--compose",
-                    &files.iter().filter_map(|file| Some(file.as_str()?.to_owned())).collect::<Vec<_>>(),
-                )
-            }
-            _ => named("--set", std::slice::from_ref(set)),
-        };
-    let first = [named("--node", node.as_slice()), named("--var", vars), named("--unset", unsets)];
-    first.into_iter().chain(sets.iter().map(set)).flatten().collect()
 }
 
 /// Prints what was assumed of a Compose file or an image, for the commands that write no report with it.

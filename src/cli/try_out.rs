@@ -9,7 +9,7 @@ use clap::Args;
 use super::client::parse_seconds;
 use super::exit::{Exit, broken, usage};
 use super::isolation::IsolationArgs;
-use super::overrides::{OverrideArgs, flags, show_assumed, show_errors};
+use super::overrides::{OverrideArgs, show_assumed, show_errors};
 use super::run::{command, print};
 use super::{EXIT_INTERRUPTED, EXIT_INVALID, EXIT_USAGE, EXIT_VALID};
 use attach::{self, Obstacle, Progress, TryOutcome};
@@ -199,7 +199,7 @@ fn show(args: &TryArgs, overrides: &Overrides, changed: &[Obstacle], attempt: Tr
     // The discovered protocol replaces the configured one.
     sets.retain(|set| attempt.protocol.is_none() || !set.starts_with("client.protocol="));
     let overrides = Overrides { sets, ..overrides.clone() };
-    words.extend(flags(&overrides));
+    words.extend(overrides.flags());
     words.extend(args.isolation.flags());
     if let (None, Some(path)) = (&attempt.protocol, &args.write) {
         let has_settings = !changed.is_empty() || !attempt.sets.is_empty();

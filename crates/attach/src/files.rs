@@ -1,6 +1,34 @@
-//! Finds the working directory of a program that uses relative paths.
+//! Looks at the files around a program.
 
+use std::collections::VecDeque;
+use std::ffi::OsStr;
 use std::path::{Path, PathBuf};
+
+/// The most files and folders that are looked at below one folder.
+const MAX_ENTRIES: usize = 2000;
+
+/// The program's files with this `ending` below `root`, the nearest first.
+pub(super) fn below(root: &Path, ending: &OsStr) -> Vec<PathBuf> {
+    let (mut folders, mut files, mut left) = (VecDeque::from([root.to_owned()]), Vec::new(), MAX_ENTRIES);
+    while let Some(folder) = folders.pop_front().filter(|_| left > 0) {
+        let entries = std::fs::read_dir(folder).into_iter().flatten().flatten().take(left);
+        for path in histories::sorted(entries.map(|entry| entry.path())) {
+            left -= 1;
+            if path.is_dir() && !path.is_symlink() && !is_foreign(&path) {
+                folders.push_back(path);
+            } else if path.extension() == Some(ending) {
+                files.push(path);
+            }
+        }
+    }
+    files
+}
+
+/// Whether a folder holds unrelated code.
+fn is_foreign(folder: &Path) -> bool {
+    let name = folder.file_name().unwrap_or_default().to_string_lossy();
+    name.starts_with('.') || name.contains("test") || ["node_modules", "venv", "env", "lib"].contains(&&*name)
+}
 
 /// The folder near the program `argv` that has a file `log` reports missing.
 pub(super) fn folder_of_missing(argv: &[String], log: &[String]) -> Option<PathBuf> {

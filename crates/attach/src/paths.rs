@@ -1,6 +1,6 @@
 //! Finds the paths that a program serves, from its OpenAPI description and its source or binary.
 
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::sync::{Arc, LazyLock};
 
 use regex::Regex;
@@ -95,19 +95,7 @@ fn in_source(script: &Path) -> Vec<String> {
         return std::fs::read(script).map(|program| binary::paths(&program)).unwrap_or_default();
     };
     let mut files = vec![script.to_owned()];
-    let mut folders = vec![folder.to_owned()];
-    while let Some(folder) = folders.pop().filter(|_| files.len() < MAX_FILES) {
-        let entries = std::fs::read_dir(folder).into_iter().flatten().flatten();
-        let mut inner: Vec<PathBuf> = entries.map(|entry| entry.path()).collect();
-        inner.sort_unstable();
-        for path in inner.into_iter().take(MAX_FILES) {
-            if path.is_dir() && !path.is_symlink() && !is_foreign(&path) {
-                folders.push(path);
-            } else if path.extension() == Some(extension) && path != script {
-                files.push(path);
-            }
-        }
-    }
+    files.extend(super::files::below(folder, extension).into_iter().filter(|file| file != script));
     files.truncate(MAX_FILES);
     files.retain(|file| file.metadata().is_ok_and(|file| file.is_file() && file.len() <= MAX_FILE_BYTES));
     let texts = files.iter().filter_map(|file| std::fs::read_to_string(file).ok());
@@ -123,12 +111,6 @@ fn asked_of_others(script: &Path) -> Vec<String> {
     let text = std::fs::read_to_string(script).unwrap_or_default();
     let asked = ASKED.iter().flat_map(|pattern| pattern.captures_iter(&text));
     asked.map(|found| found[1].to_owned()).collect()
-}
-
-/// Whether a folder holds unrelated code.
-pub(super) fn is_foreign(folder: &Path) -> bool {
-    let name = folder.file_name().unwrap_or_default().to_string_lossy();
-    name.starts_with('.') || name.contains("test") || ["node_modules", "venv", "env", "lib"].contains(&&*name)
 }
 
 /// `/kv/<key>`, `/kv/{key}` and `/kv/:key` as `/kv/{{ key }}`.

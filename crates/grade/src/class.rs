@@ -23,7 +23,7 @@ use super::rubric::Credit;
 use super::run_unit::{self, RunEnd, RunOutcome, Unit};
 use super::schedule::{Agenda, Need, Task};
 use super::score::{ClassScore, is_lost, score};
-use super::{layout, supersede};
+use super::supersede;
 use cluster::sandbox;
 use output::{OwnFiles, disk, file};
 use runner::{self, Capacity, Jobs};
@@ -356,12 +356,10 @@ fn run_pending(
     let ready = state.lock().ready.get(name).cloned().flatten();
     let (Some(ready), Some(item)) = (ready, grading.item(id)) else { return Ok(()) };
     let (rubric, watch) = (&ready.own(grading.rubric), grading.host);
-    let node = layout::node_command(&rubric.submission);
     let unit = Unit {
         rubric,
         item,
         repeat: id.repeat,
-        node: &node,
         folder: &ready.dir,
         isolation: grading.isolation,
         hidden: &grading.hidden(),

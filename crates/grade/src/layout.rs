@@ -10,7 +10,7 @@ use std::sync::LazyLock;
 use regex::Regex;
 
 use super::rubric::{DIR, RubricItem, SubmissionRules};
-use workload::OWN_FILE;
+use workload::{OWN_FILE, Overrides};
 
 /// Folders with other people's code, which may well have a `node.py` or a `Makefile`.
 const VENDORED: [&str; 3] = ["node_modules", "site-packages", "__pycache__"];
@@ -150,10 +150,16 @@ pub(super) fn commands(rules: &SubmissionRules) -> impl Iterator<Item = String> 
     std::iter::once(&rules.node).chain(rules.programs.values()).map(|command| in_own_copy(command))
 }
 
-/// The variables of an item's run, as for `--var`. The item's own come last, so that it can replace a program.
-pub(super) fn variables(rules: &SubmissionRules, item: &RubricItem) -> Vec<String> {
+/// How the rules and the item change the item's workload. Its own variables come last, so that it can replace a program.
+pub(super) fn overrides(rules: &SubmissionRules, item: &RubricItem) -> Overrides {
     let used = rules.programs.iter().filter(|(name, _)| item.programs.contains(name));
-    used.map(|(name, command)| format!("{name}={}", in_own_copy(command))).chain(item.vars.clone()).collect()
+    let programs = used.map(|(name, command)| format!("{name}={}", in_own_copy(command)));
+    Overrides {
+        node: rules.compose.is_none().then(|| node_command(rules)),
+        vars: programs.chain(item.vars.clone()).collect(),
+        sets: [&rules.limits[..], &item.set].concat(),
+        ..Overrides::default()
+    }
 }
 
 fn in_own_copy(command: &str) -> String {

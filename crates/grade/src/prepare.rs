@@ -11,13 +11,12 @@ use super::build::{check_build, hint, jail, start, tail, wait};
 use super::compose::{self, Preparation};
 pub use super::intake::fingerprint;
 use super::intake::{self, Refusal};
-pub use super::layout::node_command;
 use super::record::Prepared;
 use super::rubric::{Rubric, RubricItem, SubmissionRules};
 use super::submission::Submission;
 use super::{layout, plan, tree};
 use config::list;
-use workload::{OWN_FILE, Overrides, Workload, find_command};
+use workload::{OWN_FILE, Workload, find_command};
 
 /// The folder for a build's temporary files, next to the submission's.
 const TEMPORARY: &str = "tmp";
@@ -191,13 +190,8 @@ pub(super) fn own_settings(rules: &SubmissionRules, item: &RubricItem, dir: &Pat
 /// The cause is not in the submission: the rubric's command does not work on this machine.
 pub fn cannot_start(rubric: &Rubric, dir: &Path) -> Result<Option<String>, String> {
     for item in &rubric.items {
-        let own = own_settings(&rubric.submission, item, dir);
-        let overrides = Overrides {
-            node: rubric.submission.compose.is_none().then(|| node_command(&rubric.submission)),
-            vars: layout::variables(&rubric.submission, item),
-            sets: [&rubric.submission.limits, &item.set, &own[..]].concat(),
-            ..Overrides::default()
-        };
+        let mut overrides = layout::overrides(&rubric.submission, item);
+        overrides.sets.extend(own_settings(&rubric.submission, item, dir));
         let Err(errors) = Workload::load(&item.workload, &overrides) else { continue };
         let unrunnable = errors.list.iter().find(|problem| problem.unrunnable.is_some());
         let Some(problem) = unrunnable.or(errors.list.first()) else { return Err(String::new()) };

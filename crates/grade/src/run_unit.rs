@@ -1,10 +1,9 @@
 //! Runs one unit: one run of the harness, as a separate process.
 
-use std::ffi::OsStr;
-use std::fs::{self, File};
+use std::ffi::OsString;
+use std::fs;
 use std::io;
 use std::path::{Path, PathBuf};
-use std::process::Command;
 use std::time::Duration;
 
 use super::layout;
@@ -17,6 +16,7 @@ use histories::seed::Rng;
 use reports::results::Results;
 use runner::host::{HostWatch, MachineState};
 pub use runner::process::RunEnd;
+use runner::request::{Answer, Request};
 use runner::{Stop, own_network, process};
 use workload::{OWN_FILE, title};
 
@@ -29,8 +29,6 @@ pub struct Unit<'a> {
     pub item: &'a RubricItem,
     /// The number of the repeat, from 1.
     pub repeat: u32,
-    /// The command that starts a node of the submission.
-    pub node: &'a str,
     /// The submission's folder, which is copied for each node of each run.
     pub folder: &'a Path,
     /// Isolation of nodes, as for `--isolation`.
@@ -51,16 +49,9 @@ impl Unit<'_> {
 
     /// The arguments after `run WORKLOAD`, with those settings for which `keep` is true.
     fn arguments(&self, keep: impl Fn(&str) -> bool) -> Vec<String> {
-        let sets = self.rubric.submission.limits.iter().chain(&self.item.set).filter(|set| keep(set));
-        let node = self.rubric.submission.compose.is_none().then(|| ("--node", self.node.to_owned()));
-        let flags = node
-            .into_iter()
-            .chain([("--seed", self.seed().to_string())])
-            .chain(sets.map(|set| ("--set", set.clone())))
-            .chain(
-                layout::variables(&self.rubric.submission, self.item).into_iter().map(|var| ("--var", var)),
-            );
-        flags.flat_map(|(flag, value)| [flag.to_owned(), value]).collect()
+        let mut overrides = layout::overrides(&self.rubric.submission, self.item);
+        overrides.sets.retain(|set| keep(set));
+        [overrides.flags(), vec!["--seed".to_owned(), self.seed().to_string()]].concat()
     }
 
     /// Shell commands that repeat the run in the folder of a student's program. They name no file of this machine, and
@@ -149,44 +140,34 @@ pub fn run(
 ) -> io::Result<RunOutcome> {
     set_aside(folder)?;
     fs::create_dir_all(folder)?;
-    let (out, err) = (folder.join("run.json"), folder.join("run.log"));
-    let mut command = Command::new(harness);
-    command.arg("run").arg(&unit.item.workload).args(unit.arguments(|_| true)).args([
-        "--json",
-        "--quiet",
-        "--isolation",
-        unit.isolation,
-    ]);
-    for setting in own_settings(&unit.rubric.submission, unit.item, unit.folder) {
-        command.arg("--set").arg(setting);
-    }
-    for table in &unit.item.tables {
-        for (name, value) in &unit.rubric.submission.env {
-            command
-                .arg("--set")
-                .arg(format!("{table}.env.{name}={}", toml::Value::from(secrets::conceal(name, value))));
+    let Unit { rubric, item, .. } = unit;
+    let mut sets = own_settings(&rubric.submission, item, unit.folder);
+    for table in &item.tables {
+        for (name, value) in &rubric.submission.env {
+            sets.push(format!("{table}.env.{name}={}", toml::Value::from(secrets::conceal(name, value))));
         }
     }
-    if !unit.item.set.iter().any(|set| set.starts_with("settle.at-most")) {
+    if !item.set.iter().any(|set| set.starts_with("settle.at-most")) {
         // The run must end before its time limit, as there is no verdict otherwise.
-        command.arg("--set").arg(format!("settle.at-most={}s", unit.item.timeout.as_secs() / 3));
+        sets.push(format!("settle.at-most={}s", item.timeout.as_secs() / 3));
     }
-    command.args(unit.hidden.iter().flat_map(|folder| [OsStr::new("--hide"), folder.as_os_str()]));
-    command.arg("--results");
-    super::child::clean_environment(&mut command);
-    command.envs(secrets::for_child());
-    command.arg(folder.join("results"));
-    command.stdout(File::create(&out)?).stderr(File::create(&err)?);
-    if unit.own_network {
-        own_network::enter(&mut command);
-    }
+    let words = unit.arguments(|_| true).into_iter().chain(sets.iter().map(|set| format!("--set={set}")));
+    let mut flags: Vec<OsString> = words.map(Into::into).collect();
+    flags.extend(["--isolation", unit.isolation].map(Into::into));
+    flags.extend(unit.hidden.iter().flat_map(|folder| ["--hide".into(), folder.into()]));
+    let (results, limit) = (&folder.join("results"), Some(item.timeout));
+    let request = Request { harness, workload: &item.workload, flags, results, outputs: folder, limit };
     let period = watch.begin();
-    let ended = process::run(&mut command, Some(unit.item.timeout), stop);
+    let answer = request.perform(stop, |command| {
+        super::child::clean_environment(command);
+        if unit.own_network {
+            own_network::enter(command);
+        }
+    });
     let machine = period.end();
-    let process::Ended { end, cpu_s: own_cpu_s, took, .. } = ended?;
-    // Read from its standard output, not from its folder, which nodes may have modified.
-    let results = fs::read(&out).ok().and_then(|text| serde_json::from_slice(&text).ok());
-    Ok(RunOutcome { end, results, said: read_words(&err), machine, own_cpu_s, took })
+    let Answer { ended: process::Ended { end, cpu_s: own_cpu_s, took, .. }, results, said } = answer?;
+    let said = reports::style::one_line(&reports::style::clean(&said), WORDS);
+    Ok(RunOutcome { end, results, said, machine, own_cpu_s, took })
 }
 
 /// The name of the folder of a unit's last attempt. Those of earlier attempts continue with [`EARLIER`] and a number.
@@ -204,12 +185,6 @@ fn set_aside(folder: &Path) -> io::Result<()> {
     let mut prefix = folder.as_os_str().to_owned();
     prefix.push(EARLIER);
     fs::rename(folder, super::tree::numbered(&prefix))
-}
-
-fn read_words(path: &Path) -> String {
-    let bytes = fs::read(path).unwrap_or_default();
-    let text = String::from_utf8_lossy(&bytes);
-    reports::style::one_line(&reports::style::clean(text.trim()), WORDS)
 }
 
 /// Removes the copies of the submission in which nodes ran, but not their logs.
@@ -252,12 +227,10 @@ mod tests {
         }
         let rubric =
             crate::parse::read(&folder.path().join("rubric.toml")).unwrap_or_else(|error| panic!("{error}"));
-        let node = crate::prepare::node_command(&rubric.submission);
         let unit = |item: usize| Unit {
             rubric: &rubric,
             item: &rubric.items[item],
             repeat: 1,
-            node: &node,
             folder: folder.path(),
             isolation: "full",
             hidden: &[],

@@ -9,6 +9,7 @@ pub mod host;
 pub mod own_network;
 pub mod process;
 pub mod progress;
+pub mod request;
 mod room;
 
 use std::thread::ScopedJoinHandle;

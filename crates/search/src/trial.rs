@@ -1,6 +1,6 @@
 //! Runs a workload as a trial: in a process of its own, with a folder that is removed unless somebody keeps it.
 
-use std::fs::{self, File};
+use std::fs::{self};
 use std::io;
 use std::os::unix::process::CommandExt as _;
 use std::path::{Path, PathBuf};
@@ -19,6 +19,7 @@ use reports::verdict::EXIT_INVALID;
 use run::folder::{self, Folder};
 use runner::host::HostWatch;
 use runner::process::{self, RunEnd};
+use runner::request::Request;
 use runner::{Capacity, Stop, own_network};
 use workload::PlainWorkload;
 
@@ -204,40 +205,33 @@ impl Trials {
         own: &Path,
         stop: Stop<'_>,
     ) -> io::Result<Results> {
-        let [file, printed, said] = ["trial.toml", "stdout", "stderr"].map(|name| own.join(name));
+        let file = own.join("trial.toml");
         fs::write(&file, workload.to_string())?;
-        let mut command = Command::new(std::env::current_exe()?);
-        command.arg("run").arg(&file).args(["--json", "--quiet", "--results"]).arg(own);
+        let mut flags = self.flags.clone();
         match until {
-            Until::End => &mut command,
-            Until::AnyViolation => command.arg("--fail-fast"),
+            Until::End => {}
+            Until::AnyViolation => flags.push("--fail-fast".to_owned()),
             Until::Violation(kind) => {
-                command.args(["--fail-fast", "--awaits", &serde_json::to_string(kind)?])
+                flags
+                    .extend(["--fail-fast".to_owned(), format!("--awaits={}", serde_json::to_string(kind)?)]);
             }
-        };
-        command
-            .args(&self.flags)
-            .args(order.iter().flat_map(|order| ["--simulate".to_owned(), format!("--order={order}")]));
-        // A trial that fails is no failure of the CI job, and does not belong in its summary.
-        command.envs(secrets::for_child());
-        command.env_remove("GITHUB_ACTIONS").stdout(File::create(&printed)?).stderr(File::create(&said)?);
+        }
+        flags.extend(order.iter().flat_map(|order| ["--simulate".to_owned(), format!("--order={order}")]));
         // With a limit, one that does not end when it is asked to is killed. Its faults would then stay in a cluster that
         // outlives it.
         let limit = workload.offer().has(Capability::OwnCluster).then_some(Duration::MAX);
-        let ended = process::run(&mut command, limit, stop)?;
-        let results = serde_json::from_slice::<Results>(&fs::read(printed)?);
+        let (harness, flags) = (&std::env::current_exe()?, flags.into_iter().map(Into::into).collect());
+        let request = Request { harness, workload: &file, flags, results: own, outputs: own, limit };
+        let answer = request.perform(stop, |_| {})?;
+        let results = &answer.results;
         if let Some(stuck) = results.iter().flat_map(|it| &it.failures).find(|it| it.fault_stays) {
             let faults = histories::sorted(results.iter().flat_map(|it| &it.faults).map(|it| &*it.label));
             self.obstacle.get_or_init(|| format!("{}; the last run had: {}", stuck.what, faults.join("; ")));
         }
-        if ended.end == RunEnd::Interrupted {
+        if answer.ended.end == RunEnd::Interrupted {
             return Err(io::Error::other("it was stopped"));
         }
-        results.map_err(|_| {
-            let said = fs::read_to_string(said).unwrap_or_default();
-            let why = said.lines().next().unwrap_or_default();
-            io::Error::other(format!("it ended without results ({}): {why}", ended.status))
-        })
+        answer.into_results().map_err(io::Error::other)
     }
 }
 
@@ -246,7 +240,7 @@ impl Trial {
     pub fn kinds(&self) -> Vec<ViolationKind> {
         let results = self.results.as_ref().ok().filter(|results| results.full_disk().is_none());
         let mut kinds = results.map(ViolationKind::all).unwrap_or_default();
-        kinds.retain(|kind| self.overload.is_none() || kind.is_timeless());
+        kinds.retain(|kind| self.overload.is_none() || results.is_some_and(|it| kind.is_timeless(it)));
         kinds
     }
 

@@ -91,6 +91,29 @@ pub struct Overrides {
     pub started_by: Option<&'static Command>,
 }
 
+impl Overrides {
+    /// What `--compose` sets.
+    pub const COMPOSE: &str = "compose.file=";
+
+    /// The flags that give these overrides, without the seed.
+    pub fn flags(&self) -> Vec<String> {
+        let mut flags = Vec::new();
+        let mut add = |flag: &str, value: &str| flags.extend([flag.to_owned(), value.to_owned()]);
+        self.node.iter().for_each(|node| add("--node", node));
+        self.vars.iter().for_each(|var| add("--var", var));
+        self.unsets.iter().for_each(|path| add("--unset", path));
+        let files_of =
+            |set: &str| set.strip_prefix(Self::COMPOSE)?.parse::<toml::Value>().ok()?.try_into().ok();
+        for set in &self.sets {
+            match files_of(set).filter(|files: &Vec<String>| files.iter().all(|file| file.starts_with('/'))) {
+                Some(files) => files.iter().for_each(|file| add("--compose", file)),
+                None => add("--set", set),
+            }
+        }
+        flags
+    }
+}
+
 /// A subcommand, and what a run must offer for it.
 #[derive(Debug, PartialEq, Eq)]
 pub struct Command {

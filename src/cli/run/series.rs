@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 
 use super::args::{DEFAULT_RESULTS, RunArgs};
 use super::output::{command, print};
-use crate::cli::overrides::{flags, show_errors};
+use crate::cli::overrides::show_errors;
 use crate::cli::{EXIT_BROKEN, EXIT_INTERRUPTED, EXIT_INVALID, EXIT_UNKNOWN, EXIT_USAGE, EXIT_VALID};
 use output::OwnFiles;
 use reports::github;
@@ -88,7 +88,7 @@ fn rerun(args: &RunArgs, cell: &[(String, String)], workload: &Workload) -> Stri
     let mut words = vec!["run".to_owned(), workload.file.display().to_string()];
     let mut overrides = args.overrides.overrides();
     overrides.vars.extend(cell.iter().map(|(name, value)| format!("{name}={value}")));
-    words.extend(flags(&overrides));
+    words.extend(overrides.flags());
     if args.results != Path::new(DEFAULT_RESULTS) {
         words.extend(["--results".to_owned(), args.results.display().to_string()]);
     }

@@ -7,7 +7,6 @@ mod causes;
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 use std::path::{Path, PathBuf};
-use std::process::Command;
 use std::sync::OnceLock;
 
 use clap::Args;
@@ -25,9 +24,11 @@ use reports::selftest::{self, SelftestRow};
 use reports::style::{Style, clean};
 use run::interrupt::Interrupt;
 use runner::host::HostWatch;
-use runner::process::{self, RunEnd};
+use runner::process::RunEnd;
 use runner::progress::Board;
+use runner::request::Request;
 use runner::{self, Capacity, Stop};
+use workload::Overrides;
 
 /// Test the harness itself on the bundled bugs and correct nodes
 #[derive(Args, Clone, Debug)]
@@ -208,28 +209,26 @@ fn run_one(
     // There the workload is wrong, not the node.
     let bug = case.bug.filter(|bug| *bug != PROMISES_TOO_MUCH);
     let bug = bug.map(|bug| format!(" --bug {bug}")).unwrap_or_default();
-    let mut command = Command::new(harness);
-    command
-        .arg("run")
-        .arg(workloads.join(case.workload))
-        .args(["--node", &format!("{quoted} node {}{bug}", case.node())])
+    let overrides = Overrides {
+        node: Some(format!("{quoted} node {}{bug}", case.node())),
         // The lab's workloads use fixed ports, which would conflict between parallel runs.
-        .args(["--set", "cluster.port=0"])
-        .args(case.settings().iter().flat_map(|setting| ["--set", setting]))
-        .args(["--seed", &seed.to_string(), "--json", "--quiet", "--results"])
-        .arg(args.results.join(bug_name(case)))
-        .args(args.isolation.all_flags())
-        .args(args.time.flag())
-        // Nodes draw their timeouts from the clock, so in simulated time only seed and date together decide a run.
-        .env("HARNESS_DATE", "2027-01-15T08:16:40Z");
-    let mut said = Vec::new();
-    let (ended, printed) = process::output(&mut command, stop, |line| said.push(line.to_owned()))
-        .map_err(|error| error.to_string())?;
-    if ended.end == RunEnd::Interrupted {
-        return Ok(None);
-    }
-    let results = serde_json::from_slice(&printed);
-    results.map(Some).map_err(|error| format!("no results ({error}): {}", said.join("\n").trim()))
+        sets: ["cluster.port=0"].iter().chain(case.settings()).map(|set| (*set).to_owned()).collect(),
+        ..Overrides::default()
+    };
+    let flags = overrides.flags().into_iter().chain([format!("--seed={seed}")]);
+    let outputs = tempfile::tempdir().map_err(|error| error.to_string())?;
+    let request = Request {
+        harness,
+        workload: &workloads.join(case.workload),
+        flags: flags.chain(args.isolation.all_flags()).chain(args.time.flag()).map(Into::into).collect(),
+        results: &args.results.join(bug_name(case)),
+        outputs: outputs.path(),
+        limit: None,
+    };
+    // Nodes draw their timeouts from the clock, so in simulated time only seed and date together decide a run.
+    let answer = request.perform(stop, |command| _ = command.env("HARNESS_DATE", "2027-01-15T08:16:40Z"));
+    let answer = answer.map_err(|error| error.to_string())?;
+    (answer.ended.end != RunEnd::Interrupted).then(|| answer.into_results()).transpose()
 }
 
 /// Adds one run's results to its row; returns a line about it.

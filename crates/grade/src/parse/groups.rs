@@ -2,7 +2,7 @@
 
 use regex::Regex;
 
-use crate::layout::node_command;
+use crate::layout::{self, node_command};
 use crate::rubric::{RubricItem, SubmissionRules};
 use cluster::sandbox::Limits;
 use workload::{Overrides, Workload};
@@ -24,8 +24,7 @@ pub(super) fn owners(item: &RubricItem, rules: &SubmissionRules) -> Option<Owner
     let overrides = Overrides {
         node: Some(format!("{marked} {}", node_command(rules))),
         vars: programs.chain(item.vars.clone()).collect(),
-        sets: [&rules.limits[..], &item.set].concat(),
-        ..Overrides::default()
+        ..layout::overrides(rules, item)
     };
     let workload = Workload::load(&item.workload, &overrides).ok()?;
     let names = workload.vars.iter().filter(|(_, value)| value.contains(MARK));

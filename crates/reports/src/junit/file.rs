@@ -6,8 +6,6 @@
 
 use std::time::Duration;
 
-use quick_junit::{NonSuccessKind, Property, Report, TestCase, TestCaseStatus, TestSuite};
-
 use crate::ci_log::{Escape, defuse};
 
 /// A suite of cases: a run, or a submission.
@@ -45,58 +43,67 @@ pub enum Outcome {
 
 /// The text of the file.
 pub fn write(suites: &[Suite]) -> String {
-    let mut report = Report::unnamed();
-    report.add_test_suites(suites.iter().enumerate().map(|(id, suite)| test_suite(id, suite)));
-    // Writing to memory cannot fail.
-    let mut xml = report.to_string().expect("the report is written to memory");
-    // quick-junit gives the root totals, but Ant's schema allows no attribute there, and Jenkins's not `skipped`.
-    if let Some(start) = xml.find("<testsuites")
-        && let Some(length) = xml[start..].find('>')
-    {
-        xml.replace_range(start..start + length, "<testsuites");
-    }
-    defuse(&xml, Escape::Xml)
+    let suites: String = suites.iter().enumerate().map(|(id, suite)| test_suite(id, suite)).collect();
+    // Ant's schema allows no totals at the root.
+    defuse(
+        &format!("<?xml version=\"1.0\" encoding=\"UTF-8\"?>\n<testsuites>\n{suites}</testsuites>\n"),
+        Escape::Xml,
+    )
 }
 
-fn test_suite(id: usize, suite: &Suite) -> TestSuite {
-    let mut out = TestSuite::new(line(&suite.name));
-    out.set_time(suite.cases.iter().map(|case| case.took).sum());
-    for (name, value) in [
-        ("package", line(&suite.package).as_str()),
+fn test_suite(id: usize, suite: &Suite) -> String {
+    let count =
+        |is: fn(&Outcome) -> bool| suite.cases.iter().filter(|case| is(&case.outcome)).count().to_string();
+    let head = attributes(&[
+        ("name", &suite.name),
+        ("tests", &count(|_| true)),
+        ("skipped", &count(|it| matches!(it, Outcome::Skipped(_)))),
+        ("errors", &count(|it| matches!(it, Outcome::Error(..)))),
+        ("failures", &count(|it| matches!(it, Outcome::Failed(..)))),
+        ("time", &seconds(suite.cases.iter().map(|case| case.took).sum())),
+        ("package", &suite.package),
         ("id", &id.to_string()),
         ("timestamp", timestamp(&suite.started)),
         ("hostname", "localhost"),
-    ] {
-        out.extra.insert(name.into(), value.into());
+    ]);
+    let mut xml = format!("    <testsuite{head}>\n        <properties>\n");
+    for (name, value) in &suite.properties {
+        xml += &format!("            <property{}/>\n", attributes(&[("name", name), ("value", value)]));
     }
-    out.add_properties(suite.properties.iter().map(|(name, value)| Property::new(line(name), line(value))));
+    xml += "        </properties>\n";
     for case in &suite.cases {
-        let mut written = TestCase::new(line(&case.name), status(&case.outcome));
-        written.set_classname(line(&suite.class)).set_time(case.took);
-        out.add_test_case(written);
+        let head =
+            attributes(&[("name", &case.name), ("classname", &suite.class), ("time", &seconds(case.took))]);
+        xml += &match outcome(&case.outcome) {
+            Some(outcome) => {
+                format!("        <testcase{head}>\n            {outcome}\n        </testcase>\n")
+            }
+            None => format!("        <testcase{head}/>\n"),
+        };
     }
-    out.set_system_out(text(&suite.remarks)).set_system_err("");
-    out
+    xml += &format!("        <system-out>{}</system-out>\n", text(&suite.remarks));
+    xml + "        <system-err></system-err>\n    </testsuite>\n"
 }
 
-fn status(outcome: &Outcome) -> TestCaseStatus {
-    let (how, kind, message, body) = match outcome {
-        Outcome::Passed => return TestCaseStatus::success(),
-        Outcome::Skipped(why) => {
-            let mut status = TestCaseStatus::skipped();
-            status.set_message(line(why));
-            return status;
-        }
-        Outcome::Failed(kind, message, body) => (NonSuccessKind::Failure, kind, line(message), text(body)),
-        Outcome::Error(kind, why) => {
-            (NonSuccessKind::Error, kind, line(why.lines().next().unwrap_or_default()), text(why))
-        }
+/// The element of an outcome; a case that has passed has none.
+fn outcome(outcome: &Outcome) -> Option<String> {
+    let (tag, kind, message, body) = match outcome {
+        Outcome::Passed => return None,
+        Outcome::Skipped(why) => return Some(format!("<skipped{}/>", attributes(&[("message", why)]))),
+        Outcome::Failed(kind, message, body) => ("failure", kind, message.as_str(), text(body)),
+        Outcome::Error(kind, why) => ("error", kind, why.lines().next().unwrap_or_default(), text(why)),
     };
     // Most readers show the message, some only the body, so the body contains both.
-    let body = if body.starts_with(&message) { body } else { format!("{message}\n{body}") };
-    let mut status = TestCaseStatus::non_success(how);
-    status.set_type(line(kind)).set_message(message).set_description(body);
-    status
+    let body = if body.starts_with(&line(message)) { body } else { format!("{}\n{body}", line(message)) };
+    Some(format!("<{tag}{}>{body}</{tag}>", attributes(&[("message", message), ("type", kind)])))
+}
+
+fn attributes(all: &[(&str, &str)]) -> String {
+    all.iter().map(|(name, value)| format!(" {name}=\"{}\"", line(value))).collect()
+}
+
+fn seconds(time: Duration) -> String {
+    format!("{:.3}", time.as_secs_f64())
 }
 
 /// Ant's schema does not allow a time zone; the time is UTC. The schemas require a time even if it is
@@ -107,15 +114,16 @@ fn timestamp(started: &str) -> &str {
     if plain.chars().map(like).eq("0000-00-00T00:00:00".chars()) { plain } else { "1970-01-01T00:00:00" }
 }
 
-/// Replaces what XML 1.0 forbids (section 2.2), as nodes do print control characters. quick-junit would keep
-/// U+FFFE, and drop tabs and whatever follows an escape.
+/// Escapes `text`, and replaces what XML 1.0 forbids (section 2.2), as nodes do print control characters.
 fn text(text: &str) -> String {
     let allowed = |letter: char| match letter {
         '\t' | '\r' => ' ',
         '\n' | ' '..='\u{fffd}' | '\u{10000}'.. => letter,
         _ => '\u{fffd}',
     };
-    text.chars().map(allowed).collect()
+    let text: String = text.chars().map(allowed).collect();
+    let entities = [('&', "&amp;"), ('<', "&lt;"), ('>', "&gt;"), ('"', "&quot;"), ('\'', "&apos;")];
+    entities.into_iter().fold(text, |text, (letter, entity)| text.replace(letter, entity))
 }
 
 /// The value of an attribute, in which readers take a line end for a space.

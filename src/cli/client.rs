@@ -1,7 +1,6 @@
 //! `harness client`: sends a single request to a node.
 
 use std::io::{self, Write as _};
-use std::process::ExitCode;
 use std::time::{Duration, Instant};
 
 use bytes::Bytes;
@@ -91,19 +90,19 @@ pub(super) fn parse_seconds(text: &str) -> Result<Duration, String> {
         .ok_or_else(|| "expected a number of seconds, above 0 and at most 3600".into())
 }
 
-pub fn main(args: ClientArgs) -> ExitCode {
+pub fn main(args: ClientArgs) -> u8 {
     let (method, path, body) = match request(&args) {
         Ok(request) => request,
         Err(usage) => {
             eprintln!("harness client: {usage}");
-            return ExitCode::from(EXIT_USAGE);
+            return EXIT_USAGE;
         }
     };
     let runtime = match tokio::runtime::Builder::new_current_thread().enable_all().build() {
         Ok(runtime) => runtime,
         Err(error) => {
             eprintln!("harness client: cannot start the runtime: {error}");
-            return ExitCode::FAILURE;
+            return 1;
         }
     };
     let began = Instant::now();
@@ -132,10 +131,10 @@ pub fn main(args: ClientArgs) -> ExitCode {
             // An error means that the reader has closed the pipe (`| head`).
             let _ = writeln!(io::stdout(), "{text}");
             if succeeds(status, &body) {
-                return ExitCode::SUCCESS;
+                return 0;
             }
             eprintln!("harness client: {} answered {status}", args.node.as_str());
-            ExitCode::FAILURE
+            1
         }
         Err(error) => {
             let waited = match error {
@@ -143,7 +142,7 @@ pub fn main(args: ClientArgs) -> ExitCode {
                 _ => String::new(),
             };
             eprintln!("harness client: {}: {error}{waited}", args.node.as_str());
-            ExitCode::FAILURE
+            1
         }
     }
 }

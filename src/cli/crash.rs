@@ -5,7 +5,7 @@ use std::time::{Duration, Instant};
 
 use clap::Args;
 
-use super::exit::{Exit, usage};
+use super::exit::{Exit, refused, usage};
 use super::grade::partition;
 use super::isolation::IsolationArgs;
 use super::overrides::{OverrideArgs, show_assumed, show_errors};
@@ -14,7 +14,6 @@ use super::shrink::{rerun, time};
 use super::{EXIT_BROKEN, EXIT_INTERRUPTED, EXIT_USAGE, names};
 use checks::Capability;
 use config::units::show_duration;
-use output::disk;
 use reports::progress::ProgressMode;
 use reports::results::json_text;
 use reports::style::{Style, clean};
@@ -145,7 +144,7 @@ fn perform(args: &CrashArgs, workload: &Workload) -> Exit {
     if !is_recordable {
         return by_whole_runs(args, workload, options, &trials, (&interrupt, &board));
     }
-    let refuse = |why| disk::full(&options.out).map_or((EXIT_USAGE, why), |full| (EXIT_BROKEN, full));
+    let refuse = |why| refused(&options.out, why);
     let summary = search(&subject, &options, &trials, &interrupt, &board).map_err(refuse)?;
     if let Some(why) = &summary.problem {
         eprintln!("error: {why}");

@@ -1,5 +1,9 @@
 //! How a command ends.
 
+use std::error::Error;
+use std::path::Path;
+
+use output::disk;
 use reports::verdict::{EXIT_BROKEN, EXIT_USAGE};
 
 /// An exit code; with a sentence, if that is yet to be printed as an error.
@@ -11,4 +15,14 @@ pub fn usage(why: impl ToString) -> (u8, String) {
 
 pub fn broken(why: impl ToString) -> (u8, String) {
     (EXIT_BROKEN, why.to_string())
+}
+
+/// Bad usage, unless the disk of `folder` is full.
+pub fn refused(folder: &Path, why: String) -> (u8, String) {
+    disk::full(folder).map_or(usage(why), broken)
+}
+
+/// Bad usage, unless `error` says that a disk is full.
+pub fn failed(error: impl Error + 'static) -> (u8, String) {
+    if disk::is_full(&error) { broken(error) } else { usage(error) }
 }

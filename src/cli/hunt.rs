@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use clap::Args;
 
-use super::exit::{Exit, usage};
+use super::exit::{Exit, failed, refused, usage};
 use super::grade::partition;
 use super::isolation::{IsolationArgs, interrupt};
 use super::overrides::{OverrideArgs, show_assumed, show_errors};
@@ -13,7 +13,6 @@ use super::run::{DEFAULT_RESULTS, print};
 use super::shrink::{rerun, time, unpack};
 use super::{EXIT_BROKEN, EXIT_USAGE, names};
 use config::units::{self, show_duration};
-use output::disk;
 use reports::progress::ProgressMode;
 use reports::results::json_text;
 use reports::style::{Style, clean};
@@ -114,8 +113,7 @@ pub(super) fn trials(
     jobs: Option<u16>,
     isolation: &IsolationArgs,
 ) -> Result<Trials, (u8, String)> {
-    let mut trials = Trials::new(out, jobs.map(usize::from))
-        .map_err(|error| (if disk::is_full(&error) { EXIT_BROKEN } else { EXIT_USAGE }, error.to_string()))?;
+    let mut trials = Trials::new(out, jobs.map(usize::from)).map_err(failed)?;
     trials.flags = isolation.all_flags();
     Ok(trials)
 }
@@ -144,7 +142,7 @@ fn perform(args: &HuntArgs, workload: &Workload) -> Exit {
         has_seed: args.overrides.seed.is_some(),
         rerun,
     };
-    let refuse = |why| disk::full(&options.out).map_or((EXIT_USAGE, why), |full| (EXIT_BROKEN, full));
+    let refuse = |why| refused(&options.out, why);
     let summary = hunt(&subject, &options, &trials, &|| interrupt.asked(), &board).map_err(refuse)?;
     if let Some(why) = &summary.problem {
         eprintln!("error: {why}");

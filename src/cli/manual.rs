@@ -2,7 +2,6 @@
 
 use std::io;
 use std::path::PathBuf;
-use std::process::ExitCode;
 
 use clap_complete::Shell;
 
@@ -26,12 +25,12 @@ pub struct ManArgs {
     folder: PathBuf,
 }
 
-pub fn completions(args: &CompletionsArgs, mut command: clap::Command) -> ExitCode {
+pub fn completions(args: &CompletionsArgs, mut command: clap::Command) -> Exit {
     // The generator panics if it cannot write, as when the reader has closed the pipe.
     let mut script = Vec::new();
     clap_complete::generate(args.shell, &mut command, "harness", &mut script);
     print(&String::from_utf8_lossy(&script));
-    ExitCode::SUCCESS
+    Ok(EXIT_VALID)
 }
 
 pub fn man(ManArgs { folder }: &ManArgs, command: clap::Command) -> Exit {

@@ -133,51 +133,46 @@ pub fn start(mut words: Vec<OsString>) -> ExitCode {
 }
 
 /// Runs the command line and returns the exit code.
-pub fn main(cli: Cli) -> ExitCode {
+fn main(cli: Cli) -> ExitCode {
     reports::results::COMMIT.get_or_init(|| env!("HARNESS_COMMIT"));
-    let code = perform(cli.command);
-    let Some(error) = run::print_error() else { return code };
+    let code = perform(cli.command).unwrap_or_else(isolation::fail);
+    let Some(error) = run::print_error() else { return code.into() };
     eprintln!("error: standard output is incomplete: {error}");
     ExitCode::from(EXIT_BROKEN)
 }
 
-fn perform(command: Command) -> ExitCode {
+fn perform(command: Command) -> exit::Exit {
     match command {
-        Command::Run(args) => end(run::main(&args)),
-        Command::Try(args) => end(try_out::main(&args)),
-        Command::Lab(args) => end(lab::main(&args)),
-        Command::List(args) => end(list::main(&args)),
-        Command::Init(args) => end(init::main(&args)),
-        Command::Check(args) => end(check::main(&args)),
-        Command::Convert(args) => end(convert::main(&args)),
+        Command::Run(args) => run::main(&args),
+        Command::Try(args) => try_out::main(&args),
+        Command::Lab(args) => lab::main(&args),
+        Command::List(args) => list::main(&args),
+        Command::Init(args) => init::main(&args),
+        Command::Check(args) => check::main(&args),
+        Command::Convert(args) => convert::main(&args),
         Command::Grade(args) => grade::main(&args),
-        Command::Maelstrom(args) => maelstrom::main(&args),
-        Command::Glomers(args) => maelstrom::glomers::main(&args),
+        Command::Maelstrom(args) => Ok(maelstrom::main(&args)),
+        Command::Glomers(args) => Ok(maelstrom::glomers::main(&args)),
         Command::Report(args) => report::main(&args),
-        Command::Serve(args) => end(serve::main(&args)),
-        Command::Explain(args) => end(explain::main(&args)),
+        Command::Serve(args) => serve::main(&args),
+        Command::Explain(args) => explain::main(&args),
         Command::Shrink(args) => shrink::main(&args),
-        Command::Hunt(args) => end(hunt::main(&args)),
-        Command::Crash(args) => end(crash::main(&args)),
-        Command::Trace(args) => end(trace::main(&args)),
+        Command::Hunt(args) => hunt::main(&args),
+        Command::Crash(args) => crash::main(&args),
+        Command::Trace(args) => trace::main(&args),
         Command::Validate(args) => validate::main(args),
-        Command::Selftest(args) => end(selftest::main(&args)),
+        Command::Selftest(args) => selftest::main(&args),
         Command::Schema(args) => schema::main(args),
-        Command::Node(args) => node::main(args),
-        Command::Client(args) => client::main(args),
+        Command::Node(args) => Ok(node::main(args)),
+        Command::Client(args) => Ok(client::main(args)),
         Command::Completions(args) => manual::completions(&args, self::command()),
-        Command::Man(args) => end(manual::man(&args, self::command())),
-        Command::Replay(args) => end(replay::main(&args)),
+        Command::Man(args) => manual::man(&args, self::command()),
+        Command::Replay(args) => replay::main(&args),
         Command::Simulator => simulate::simulator(),
         Command::Simulated { folder, file } => simulate::simulated(&folder, &file),
-        Command::Warden => warden::main(),
-        Command::Agent { home } => agent::main(home),
+        Command::Warden => Ok(warden::main()),
+        Command::Agent { home } => Ok(agent::main(home)),
     }
-}
-
-/// Prints the error of a command, if it has one.
-fn end(exit: exit::Exit) -> ExitCode {
-    exit.unwrap_or_else(isolation::fail).into()
 }
 
 #[cfg(test)]

@@ -1,7 +1,6 @@
 //! `harness node`: the bundled systems under test.
 
 use std::path::PathBuf;
-use std::process::ExitCode;
 
 use clap::{Args, Subcommand};
 
@@ -191,7 +190,7 @@ fn parse_peer(text: &str) -> Result<Option<Url>, String> {
 }
 
 /// Runs `harness node`. Exit codes: 0 after SIGTERM, 1 if the node cannot run, 2 for bad usage.
-pub fn main(args: NodeArgs) -> ExitCode {
+pub fn main(args: NodeArgs) -> u8 {
     let (id, outcome) = match args.kind {
         BundledSystem::Lww(args) => (args.id.clone(), run_lww(args)),
         BundledSystem::Quorum(args) => (args.id.clone(), run_quorum(args)),
@@ -199,18 +198,18 @@ pub fn main(args: NodeArgs) -> ExitCode {
         BundledSystem::Pubsub(args) => (args.id.clone(), run_pubsub(args)),
         // The only error is that nobody reads its output any more.
         BundledSystem::Maelstrom(args) => {
-            return maelstrom::run(args.workload, args.bug).map_or(ExitCode::FAILURE, |()| ExitCode::SUCCESS);
+            return maelstrom::run(args.workload, args.bug).map_or(1, |()| 0);
         }
     };
     match outcome {
-        Ok(Ok(())) => ExitCode::SUCCESS,
+        Ok(Ok(())) => 0,
         Ok(Err(error)) => {
             eprintln!("{id}: {error}");
-            ExitCode::FAILURE
+            1
         }
         Err(usage) => {
             eprintln!("harness node: {usage}");
-            ExitCode::from(EXIT_USAGE)
+            EXIT_USAGE
         }
     }
 }

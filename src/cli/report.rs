@@ -1,18 +1,18 @@
 //! `harness report RESULT`: prints the results of a finished run in other formats, and makes the page of any history.
 
 use std::path::{Path, PathBuf};
-use std::process::ExitCode;
 use std::time::Duration;
 
 use clap::Args;
 
+use super::EXIT_VALID;
 use super::check::input::{Input, history_file};
 use super::check::{self, FileResults, MAX_ERROR};
+use super::exit::{Exit, failed, usage};
 use super::run::{print_exactly, typed};
-use super::{EXIT_BROKEN, EXIT_USAGE, EXIT_VALID};
 use config::units;
 use histories::history::{History, reader};
-use output::{OwnFiles, disk};
+use output::OwnFiles;
 use reports::page::{self, Imported, RunFiles};
 use reports::results::{ReadError, Results, Versions};
 use reports::style::{Style, clean, one_line};
@@ -65,47 +65,39 @@ struct LoadedRun {
 }
 
 /// Why there is no report: the exit code, and a sentence.
-struct Refusal(u8, String);
-
-impl From<String> for Refusal {
-    fn from(why: String) -> Self {
-        Refusal(EXIT_USAGE, why)
-    }
-}
+type Refusal = (u8, String);
 
 /// Runs `harness report`. The exit code says whether the report could be made, not the run's verdict.
-pub fn main(args: &ReportArgs) -> ExitCode {
-    let Err(Refusal(code, why)) = report(args) else { return ExitCode::from(EXIT_VALID) };
-    eprintln!("error: {}", clean(&one_line(&why.replace('\n', "; "), MAX_ERROR)));
-    ExitCode::from(code)
+pub fn main(args: &ReportArgs) -> Exit {
+    let in_one_line = |(code, why): Refusal| (code, clean(&one_line(&why.replace('\n', "; "), MAX_ERROR)));
+    report(args).map(|()| EXIT_VALID).map_err(in_one_line)
 }
 
 fn report(args: &ReportArgs) -> Result<(), Refusal> {
-    let (options, files) = args.options.with_files_apart(args.result.as_slice())?;
+    let (options, files) = args.options.with_files_apart(args.result.as_slice()).map_err(usage)?;
     let [path] = &files[..] else {
-        return Err("expected one run or history: `harness report [OPTIONS] RESULT`".to_owned().into());
+        return Err(usage("expected one run or history: `harness report [OPTIONS] RESULT`"));
     };
     if !args.messages && args.from.or(args.to).is_some() {
-        return Err("--from and --to are for the diagram of messages: add --messages".to_owned().into());
+        return Err(usage("--from and --to are for the diagram of messages: add --messages"));
     }
     if args.to.is_some_and(|to| to <= args.from.unwrap_or_default()) {
-        return Err("--to must be later than --from".to_owned().into());
+        return Err(usage("--to must be later than --from"));
     }
     if !options.asks_anew()
-        && let Some(run) = stored(path)?
+        && let Some(run) = stored(path).map_err(usage)?
     {
         return show_run(args, run);
     }
-    let input = Input::open(path)?;
+    let input = Input::open(path).map_err(usage)?;
     let folder = input.name().parent().map(Path::to_owned).unwrap_or_default();
-    let mut judged = check::judge(&options, &input)?;
+    let mut judged = check::judge(&options, &input).map_err(usage)?;
     match judged.run.take() {
         None => show_history(args, (&options, &input), judged, &folder),
-        Some(_) if !judged.found.is_empty() => Err(format!(
+        Some(_) if !judged.found.is_empty() => Err(usage(format!(
             "{}: a report has either the checks of a run or those of its operations alone; `harness check` shows both",
             input.name().display()
-        )
-        .into()),
+        ))),
         Some((record, results)) => {
             let mut results = completed(results, &record, &input);
             if options.asks_anew() {
@@ -157,7 +149,7 @@ fn show_run(args: &ReportArgs, LoadedRun { results, folder, mut record }: Loaded
         // Without the history, a page only lacks its timeline.
         match reader::read(&folder.join(HISTORY)) {
             Ok(read) => record = Some(read),
-            Err(error) if args.messages => return Err(error.to_string().into()),
+            Err(error) if args.messages => return Err(usage(error)),
             Err(error) => eprintln!("warning: no timeline: {error}"),
         }
     }
@@ -173,17 +165,16 @@ fn show_history(
 ) -> Result<(), Refusal> {
     let name = input.name().display().to_string();
     if args.markdown || args.junit || args.messages {
-        return Err(format!(
+        return Err(usage(format!(
             "{name}: this history is judged by its operations alone, and --markdown, --junit and --messages need a run; it has \
              --html, --svg and `harness check --json`"
-        )
-        .into());
+        )));
     }
     if !args.html && args.svg.is_none() {
         print_exactly(&judged.into_text());
         return Ok(());
     }
-    let calls = judged.calls.map_or_else(|| check::calls(options, input), Ok)?;
+    let calls = judged.calls.map_or_else(|| check::calls(options, input), Ok).map_err(usage)?;
     let mut imported = Imported::new(name, judged.verdict, &judged.found, &calls);
     imported.results.command = Some(typed());
     imported.results.versions = Versions::here();
@@ -211,9 +202,7 @@ fn draw(args: &ReportArgs, results: &Results, files: &RunFiles<'_>, folder: &Pat
     match &args.svg {
         Some(into) => {
             let into = into.clone().unwrap_or_else(|| folder.join("pictures"));
-            write_pictures(page::pictures(results, files), &into).map_err(|error| {
-                Refusal(if disk::is_full(&error) { EXIT_BROKEN } else { EXIT_USAGE }, error.to_string())
-            })?;
+            write_pictures(page::pictures(results, files), &into).map_err(failed)?;
         }
         None if args.messages => {
             let window = args.from.unwrap_or_default()..args.to.unwrap_or(Duration::MAX);

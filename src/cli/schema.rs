@@ -1,7 +1,5 @@
 //! `harness schema`: the JSON Schema of workload files, and of rubrics.
 
-use std::process::ExitCode;
-
 use super::EXIT_VALID;
 use super::run::print;
 use grade::parse;
@@ -15,8 +13,8 @@ pub struct SchemaArgs {
     rubric: bool,
 }
 
-pub fn main(SchemaArgs { rubric }: SchemaArgs) -> ExitCode {
+pub fn main(SchemaArgs { rubric }: SchemaArgs) -> super::exit::Exit {
     let text = format!("{:#}\n", if rubric { parse::schema() } else { schema::schema() });
     print(&text);
-    ExitCode::from(EXIT_VALID)
+    Ok(EXIT_VALID)
 }

@@ -3,18 +3,17 @@
 use std::fs;
 use std::io;
 use std::path::{Path, PathBuf};
-use std::process::ExitCode;
 use std::time::{Duration, Instant};
 
 use clap::Args;
 
-use super::isolation::{IsolationArgs, fail};
+use super::exit::{Exit, broken, refused};
+use super::isolation::IsolationArgs;
 use super::overrides::show_errors;
 use super::run::{DEFAULT_RESULTS, command, print};
-use super::{EXIT_BROKEN, EXIT_INTERRUPTED, EXIT_UNKNOWN, EXIT_USAGE, EXIT_VALID};
+use super::{EXIT_INTERRUPTED, EXIT_UNKNOWN, EXIT_VALID};
 use config::built_in::program_instead_of;
 use config::{list, units};
-use output::disk;
 use output::file::{self, folder_of};
 use reports::assertions::quoted;
 use reports::document::{Doc, code, gap, line, painted, paragraph, paragraphs, title};
@@ -85,14 +84,10 @@ pub(super) fn time(text: &str) -> Result<Duration, String> {
 }
 
 /// Runs `harness shrink`. Exit codes: 0 if the written workload has failed, 3 if the violation did not return.
-pub fn main(args: &ShrinkArgs) -> ExitCode {
+pub fn main(args: &ShrinkArgs) -> Exit {
     let deadline = Instant::now() + args.time;
-    let refuse =
-        |why| (if disk::full(folder_of(&args.out)).is_some() { EXIT_BROKEN } else { EXIT_USAGE }, why);
-    let done = load(args).map_err(refuse).and_then(|failure| {
-        perform(args, &failure, deadline).map_err(|error| (EXIT_BROKEN, error.to_string()))
-    });
-    ExitCode::from(done.unwrap_or_else(fail))
+    let failure = load(args).map_err(|why| refused(folder_of(&args.out), why))?;
+    perform(args, &failure, deadline).map_err(broken)
 }
 
 /// The folder of the run that `run` names, which may be one of its files.

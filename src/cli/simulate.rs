@@ -1,14 +1,12 @@
 //! `--simulate`, and the two hidden commands behind it.
 
-use std::io;
 use std::path::Path;
-use std::process::ExitCode;
 
 use clap::Args;
 
 use super::EXIT_VALID;
-use super::exit::{broken, usage};
-use super::isolation::{IsolationArgs, fail};
+use super::exit::{Exit, broken, usage};
+use super::isolation::IsolationArgs;
 use checks::offer::ISOLATED;
 use checks::{Capability, Offer};
 use reports::progress::ProgressMode;
@@ -36,19 +34,13 @@ impl SimulateArgs {
     }
 }
 
-fn exit_code(done: io::Result<()>) -> u8 {
-    done.map_or_else(|error| fail(broken(error)), |()| EXIT_VALID)
+pub(super) fn simulator() -> Exit {
+    simulator::serve().map(|()| EXIT_VALID).map_err(broken)
 }
 
-pub(super) fn simulator() -> ExitCode {
-    exit_code(simulator::serve()).into()
-}
-
-pub(super) fn simulated(folder: &Path, file: &Path) -> ExitCode {
+pub(super) fn simulated(folder: &Path, file: &Path) -> Exit {
     // It does the same whether or not anybody sees its progress.
-    let perform = |options| {
-        let options = Options { progress: ProgressMode::Lines, simulation: Some(0), ..options };
-        exit_code(simulated::perform_inside(folder, file, &options))
-    };
-    IsolationArgs::default().enter(false).map_or_else(fail, perform).into()
+    let options = IsolationArgs::default().enter(false)?;
+    let options = Options { progress: ProgressMode::Lines, simulation: Some(0), ..options };
+    simulated::perform_inside(folder, file, &options).map(|()| EXIT_VALID).map_err(broken)
 }

@@ -1,11 +1,11 @@
 //! `harness validate`: checks files without starting a node.
 
 use std::path::{Path, PathBuf};
-use std::process::ExitCode;
 use std::time::Duration;
 
 use clap::Args;
 
+use super::exit::{Exit, usage};
 use super::names;
 use super::overrides::{OverrideArgs, show_assumed, show_errors};
 use super::run::{print_exactly, prints_to_log};
@@ -35,10 +35,10 @@ pub struct ValidateArgs {
     overrides: OverrideArgs,
 }
 
-pub fn main(args: ValidateArgs) -> ExitCode {
+pub fn main(args: ValidateArgs) -> Exit {
     let overrides = args.overrides.overrides();
     if args.expand {
-        return ExitCode::from(expand(&args.files, &overrides));
+        return expand(&args.files, &overrides);
     }
     let mut exit = EXIT_VALID;
     for file in &names::any(&args.files) {
@@ -50,7 +50,7 @@ pub fn main(args: ValidateArgs) -> ExitCode {
             }
         }
     }
-    ExitCode::from(exit)
+    Ok(exit)
 }
 
 /// The lines about a file without mistakes.
@@ -87,12 +87,9 @@ fn print(text: &str) {
     print_exactly(&clean(text));
 }
 
-/// Prints the plain form of one workload, and returns the exit code.
-fn expand(files: &[PathBuf], overrides: &Overrides) -> u8 {
-    let refuse = |why: String| {
-        eprintln!("error: {why}");
-        EXIT_USAGE
-    };
+/// Prints the plain form of one workload.
+fn expand(files: &[PathBuf], overrides: &Overrides) -> Exit {
+    let refuse = |why: String| Err(usage(why));
     let [file] = &names::any(files)[..] else {
         return refuse("--expand prints one workload at a time".to_owned());
     };
@@ -102,7 +99,9 @@ fn expand(files: &[PathBuf], overrides: &Overrides) -> u8 {
     }) {
         return refuse(format!("{name} is not a workload, so it has no faults to expand"));
     }
-    let Ok(workload) = Workload::load(file, overrides).inspect_err(show_errors) else { return EXIT_USAGE };
+    let Ok(workload) = Workload::load(file, overrides).inspect_err(show_errors) else {
+        return Ok(EXIT_USAGE);
+    };
     if !workload.matrix.is_empty() {
         let flags: Vec<String> =
             workload.matrix.iter().map(|axis| format!("--var {}={}", axis.name, axis.values[0])).collect();
@@ -117,7 +116,7 @@ fn expand(files: &[PathBuf], overrides: &Overrides) -> u8 {
     }
     let text = if prints_to_log() { clean(&text) } else { text };
     print_exactly(&text);
-    EXIT_VALID
+    Ok(EXIT_VALID)
 }
 
 fn schedule(workload: &Workload) -> String {

@@ -2,7 +2,6 @@
 
 use std::io;
 use std::path::{Path, PathBuf};
-use std::process::ExitCode;
 use std::time::{Duration, Instant};
 
 use clap::{Args, ValueEnum};
@@ -12,7 +11,7 @@ mod progress;
 
 use progress::Progress;
 
-use super::exit::{broken, usage};
+use super::exit::{Exit, broken, failed, usage};
 use super::isolation::{ACCEPT, interrupt};
 use super::names::{self, Notes};
 use super::overrides::show_errors;
@@ -31,7 +30,7 @@ use grade::reference::{self, Outcome};
 use grade::roster::Roster;
 use grade::score::{ClassScore, SubmissionScore, score};
 use grade::{ClassPart, Rubric, parse};
-use output::{disk, file};
+use output::file;
 use reports::document::{Doc, gap, line, paragraphs};
 use reports::progress::ProgressMode;
 use reports::style::{Style, clean, one_line};
@@ -107,11 +106,11 @@ pub(super) fn partition(text: &str) -> Result<(usize, usize), String> {
 
 /// Runs `harness grade`. Exit codes: 0 if every check of every submission was decided, 3 if some need a review, 1 if a
 /// reference has other points than expected.
-pub fn main(args: &GradeArgs) -> ExitCode {
+pub fn main(args: &GradeArgs) -> Exit {
     let notes = Notes::unless(args.quiet);
     let args = &GradeArgs { rubric: names::rubric(&args.rubric, notes), ..args.clone() };
     let Ok((rubric, text)) = parse::read_with_text(&args.rubric).inspect_err(show_errors) else {
-        return ExitCode::from(EXIT_USAGE);
+        return Ok(EXIT_USAGE);
     };
     // The user's own rubric may mean workloads of theirs that are missing.
     let built_in: Vec<&str> =
@@ -123,31 +122,12 @@ pub fn main(args: &GradeArgs) -> ExitCode {
         let kind = if args.references.is_some() { "references" } else { "grade" };
         PathBuf::from("results").join(format!("{kind}-{}", title::file_name(&rubric.name)))
     });
-    let text = text.as_deref();
-    match grade_and_show(args, &rubric, text, &out) {
-        Ok(Some(code)) => ExitCode::from(code),
-        Ok(None) => {
-            eprintln!(
-                "interrupted; the results so far are in {}, and the same command continues from there",
-                out.display()
-            );
-            ExitCode::from(EXIT_INTERRUPTED)
-        }
-        Err((code, why)) => {
-            // It may contain untrusted file names.
-            eprintln!("error: {}", one_line(&clean(&why), usize::MAX));
-            ExitCode::from(code)
-        }
-    }
+    // The sentence may contain untrusted file names.
+    grade_and_show(args, &rubric, text.as_deref(), &out)
+        .map_err(|(code, why)| (code, one_line(&clean(&why), usize::MAX)))
 }
 
-/// Returns the exit code; `None`: it was interrupted.
-fn grade_and_show(
-    args: &GradeArgs,
-    rubric: &Rubric,
-    text: Option<&str>,
-    out: &Path,
-) -> Result<Option<u8>, (u8, String)> {
+fn grade_and_show(args: &GradeArgs, rubric: &Rubric, text: Option<&str>, out: &Path) -> Exit {
     let roster = args
         .roster
         .as_ref()
@@ -161,11 +141,17 @@ fn grade_and_show(
             "note: the points have changed, so {GRADEBOOK} was moved to superseded/; --roster writes a new one"
         );
     }
-    let Some((class, known)) = done? else { return Ok(None) };
+    let Some((class, known)) = done? else {
+        eprintln!(
+            "interrupted; the results so far are in {}, and the same command continues from there",
+            out.display()
+        );
+        return Ok(EXIT_INTERRUPTED);
+    };
     let code = show(args, rubric, (&class, &known), out);
     let is_entered =
         roster.map_or(Ok(true), |roster| gradebook::write(&roster, &class, out)).map_err(not_written)?;
-    Ok(Some(if code == EXIT_VALID && !is_entered { EXIT_UNKNOWN } else { code }))
+    Ok(if code == EXIT_VALID && !is_entered { EXIT_UNKNOWN } else { code })
 }
 
 type Done = Result<Option<(ClassScore, KnownResults)>, (u8, String)>;
@@ -296,8 +282,7 @@ fn of_class(
             "the results would be written into the submissions in {from}: choose another --out"
         )));
     }
-    let download = Download::unpack(from, out)
-        .map_err(|error| if disk::is_full(&error) { broken(error) } else { usage(error) })?;
+    let download = Download::unpack(from, out).map_err(failed)?;
     let submissions = match &download {
         Some(download) => download.submissions(&rubric.submission.requires),
         None => discover::discover(from, own),

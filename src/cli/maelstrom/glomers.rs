@@ -1,7 +1,5 @@
 //! `harness glomers`: the challenges of Fly.io's Gossip Glomers, each with the flags and the goals that its page gives.
 
-use std::process::ExitCode;
-
 use clap::builder::PossibleValuesParser;
 use clap::{Args, Parser};
 
@@ -95,8 +93,8 @@ impl Challenge {
     }
 }
 
-pub fn main(args: &GlomersArgs) -> ExitCode {
-    ExitCode::from(perform(args).unwrap_or_else(|ending| ending).exit_code())
+pub fn main(args: &GlomersArgs) -> u8 {
+    perform(args).unwrap_or_else(|ending| ending).exit_code()
 }
 
 fn perform(GlomersArgs { challenge: name, program }: &GlomersArgs) -> Result<Ending, Ending> {

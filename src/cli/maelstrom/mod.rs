@@ -9,7 +9,6 @@ mod store;
 mod translate;
 
 use std::path::Path;
-use std::process::ExitCode;
 
 use clap::{Args, Subcommand};
 
@@ -65,7 +64,7 @@ struct TestArgs {
     _ignored: Ignored,
 }
 
-pub fn main(args: &MaelstromArgs) -> ExitCode {
+pub fn main(args: &MaelstromArgs) -> u8 {
     let own = |words: &[&str]| command(words.iter().map(|word| (*word).to_owned()).collect());
     let ending = match &args.command {
         Command::Test(args) => test(args).unwrap_or_else(|ending| ending),
@@ -81,14 +80,14 @@ pub fn main(args: &MaelstromArgs) -> ExitCode {
             "The protocol, the workloads and the services are described in docs/guides/maelstrom.md of the harness.",
         ),
     };
-    ExitCode::from(match ending {
+    match ending {
         Ending::Judged(Verdict::Valid) => 0,
         Ending::Judged(Verdict::Invalid) => 1,
         Ending::Judged(Verdict::Unknown) => 2,
         Ending::Refused => EXIT_USAGE,
         Ending::Crashed => 255,
         Ending::Interrupted => EXIT_INTERRUPTED,
-    })
+    }
 }
 
 fn say(text: &str) -> Ending {

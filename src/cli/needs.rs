@@ -51,12 +51,9 @@ mod tests {
             )
         };
         let table: String = needs.iter().map(row).collect();
-        let manual =
-            std::fs::read_to_string(concat!(env!("CARGO_MANIFEST_DIR"), "/docs/reference/compatibility.md"))
-                .unwrap();
-        assert!(
-            manual.contains(&format!("|---|\n{table}\n")),
-            "docs/reference/compatibility.md should have:\n{table}"
-        );
+        crate::cli::tests::is_unchanged("compatibility.md", |page| {
+            let (head, rest) = page.split_once("|---|\n").unwrap();
+            format!("{head}|---|\n{table}\n{}", rest.split_once("\n\n").unwrap().1)
+        });
     }
 }

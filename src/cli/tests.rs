@@ -1,4 +1,4 @@
-//! Holds the manual against the command line. `UPDATE_DOCS=1 cargo test -p harness --lib cli::tests` writes its generated pages anew.
+//! Holds the manual against the command line. `UPDATE_DOCS=1` writes its generated pages anew.
 
 use std::fmt::Write as _;
 use std::fs;
@@ -15,9 +15,14 @@ const MARK: &str = "<!-- generated from here on -->\n";
 
 /// What follows the mark on a page of the reference must be `text`.
 fn ends_with(page: &str, text: &str) {
+    is_unchanged(page, |page| format!("{}{MARK}{text}", page.split_once(MARK).unwrap().0));
+}
+
+/// Asserts that `generate` changes nothing in a page of the reference.
+pub(super) fn is_unchanged(page: &str, generate: impl Fn(&str) -> String) {
     let path = Path::new(ROOT).join("docs/reference").join(page);
     let read = || fs::read_to_string(&path).unwrap();
-    let expected = format!("{}{MARK}{text}", read().split_once(MARK).unwrap().0);
+    let expected = generate(&read());
     if std::env::var_os("UPDATE_DOCS").is_some() {
         fs::write(&path, &expected).unwrap();
     }

@@ -407,20 +407,16 @@ fn the_documentation_names_what_is_shipped() {
         };
         (pages.iter().any(names), name)
     });
-    // Checks and faults have a row in the table of their page.
-    let rows = |page: &str, names: Vec<&str>| {
-        let page = read(root.join("docs/reference").join(page));
-        let row = |name: &str| (page.contains(&format!("\n| `{name}` |")), name.to_owned());
-        names.into_iter().map(row).collect::<Vec<_>>()
-    };
-    let checks = rows("checks.md", checks::CHECKS.iter().map(|check| check.name).collect());
-    let faults = rows("faults.md", workload::fault::kinds::FAULTS.iter().map(|fault| fault.name).collect());
+    let page = read(root.join("docs/reference/checks.md"));
+    let row =
+        |check: &&checks::Check| (page.contains(&format!("\n| `{}` |", check.name)), check.name.to_owned());
+    let checks: Vec<_> = checks::CHECKS.iter().map(row).collect();
     let mut problems = Vec::new();
-    for (what, named) in [("workload", workloads.collect()), ("check", checks), ("fault", faults)] {
+    for (what, named) in [("workload", workloads.collect()), ("check", checks)] {
         assert!(!named.is_empty(), "found no {what}");
         problems.extend(named.into_iter().filter(|(is_named, _)| !is_named).map(|(_, name)| name));
     }
-    report("the documentation names every workload, check and fault:", problems);
+    report("the documentation names every workload and check:", problems);
 }
 
 #[test]

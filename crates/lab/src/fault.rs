@@ -79,7 +79,6 @@ mod tests {
             json!({"kill": "n1", "pause": "n1"}),
             json!({"kill": "n1", "at": "1s"}),
             json!({"delay": {"from": "n1", "by": "soon"}}),
-            json!({}),
             json!(["kill"]),
         ]
         .into_iter()
@@ -91,7 +90,6 @@ mod tests {
         this [[fault]] names two faults: kill and pause; each fault in a [[fault]] of its own
         `at` is for workloads: this fault begins now
         `fault.delay.by` is "soon"; expected a duration such as "200ms" or "3s"
-        this [[fault]] names no fault; expected one of kill, stop, restart, pause, slow, partition, delay, jitter, throttle, reset, drop, duplicate, reorder, corrupt, power-loss, disk, corrupt-file, clock, wipe, join, leave, upgrade or run
         expected a fault as in a workload, such as {"kill": "n2"} or {"partition": [["n1"], ["n2", "n3"]]}
         "#);
     }

@@ -4,6 +4,7 @@ use std::fmt::Write as _;
 use std::path::Path;
 use std::time::Duration;
 
+use workload::fault::kinds::FAULTS;
 use workload::{Overrides, Workload, WorkloadErrors};
 
 use super::{BASE, edited, led, parse};
@@ -17,6 +18,10 @@ impl Page {
         let errors = result.expect_err(what);
         assert_eq!(errors.render(false), errors.to_string());
         assert!(!errors.to_string().contains('\u{1b}'), "no control codes: {what}");
+        // So that a new kind of fault changes no snapshot.
+        let kinds = Vec::from_iter(FAULTS.iter().map(|kind| kind.name));
+        let shorten = |text: String, last| text.replace(&config::list(&kinds, last), "FAULTS");
+        let errors = ["and", "or"].into_iter().fold(errors.to_string(), shorten);
         writeln!(self.0, "## {what}\n\n{errors}\n").unwrap();
     }
 

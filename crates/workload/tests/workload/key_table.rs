@@ -1,11 +1,11 @@
-//! The tables of keys in `docs/reference/workload-keys.md`, generated from the JSON Schema.
-//!
-//! `UPDATE_DOCS=1 cargo test -p workload key_table` rewrites them.
+//! The tables of keys and of faults in `docs/reference/`, generated from their definitions. `UPDATE_DOCS=1` rewrites them.
 
 use std::fmt::Write as _;
 
 use config::types::duration_schema;
 use serde_json::Value as Json;
+use workload::fault::kinds::{Draw, FAULTS, FaultKind};
+use workload::fault::roster::Roster;
 use workload::fault::target::Target;
 use workload::schema::schema;
 
@@ -154,21 +154,45 @@ fn tables(document: &Json) -> String {
     format!("\n{top}{sections}\n")
 }
 
-#[test]
-fn the_page_on_workloads_has_every_key_of_the_schema() {
-    let path = crate::root().join("docs/reference/workload-keys.md");
+/// Asserts that `complete` changes nothing in a page of the reference.
+fn is_complete(page: &str, complete: impl Fn(&str) -> String) {
+    let path = crate::root().join("docs/reference").join(page);
     let read = || std::fs::read_to_string(&path).unwrap();
-    let page = read();
-    let (before, rest) = page.split_once(BEGIN).unwrap();
-    let (_, after) = rest.split_once(END).unwrap();
-    let expected = format!("{before}{BEGIN}{}{END}{after}", tables(&schema()));
+    let expected = complete(&read());
     if std::env::var_os("UPDATE_DOCS").is_some() {
         std::fs::write(&path, &expected).unwrap();
     }
-    let page = read();
-    let first_difference = page.lines().zip(expected.lines()).find(|(found, expected)| found != expected);
+    let found = read();
+    let first_difference = found.lines().zip(expected.lines()).find(|(found, expected)| found != expected);
     assert!(
-        page == expected,
-        "docs/reference/workload-keys.md is out of date; run `UPDATE_DOCS=1 cargo test -p workload key_table`\n{first_difference:#?}"
+        found == expected,
+        "{page} is out of date; run this test with UPDATE_DOCS=1\n{first_difference:#?}"
     );
+}
+
+#[test]
+fn the_manual_has_every_key_of_the_schema() {
+    is_complete("workload-keys.md", |page| {
+        let (before, rest) = page.split_once(BEGIN).unwrap();
+        let (_, after) = rest.split_once(END).unwrap();
+        format!("{before}{BEGIN}{}{END}{after}", tables(&schema()))
+    });
+}
+
+/// A new kind gets a row with what `[chaos]` draws of it. Rows that are there may be improved by hand.
+#[test]
+fn the_manual_has_every_kind_of_fault() {
+    is_complete("faults.md", |page| {
+        let row_of = |name| page.find(&format!("\n| `{name}` |"));
+        let first = row_of(FAULTS[0].name).unwrap();
+        let (table, rest) = page.split_at(first + page[first..].find("\n\n").unwrap());
+        let row = |kind: &&FaultKind| {
+            let (name, roster) = (kind.name, Roster::of(&["A", "B", "C"].map(str::to_owned)));
+            let mut draw = Draw::new(&roster, histories::seed::Rng::new(1, name));
+            let value = (kind.draw)(&mut draw, Target::One).expand(&mut draw).value;
+            format!("\n| `{name}` | `{name} = {value}` | {} |", kind.about)
+        };
+        let added: String = FAULTS.iter().filter(|kind| row_of(kind.name).is_none()).map(row).collect();
+        format!("{table}{added}{rest}")
+    });
 }

@@ -92,7 +92,7 @@ fn every_shipped_workload_can_be_written_plainly() {
     assert!(faults > 500, "only {faults} faults");
 }
 
-/// Each form of each kind of fault. `SOME` stands for any target, and `ONE` for one that is a single node.
+/// Forms of faults, also those that `[chaos]` never draws. `SOME` stands for any target, and `ONE` for one that is a single node.
 const FORMS: &[&str] = &[
     "kill = SOME",
     "stop = SOME",
@@ -150,14 +150,6 @@ const TARGETS: [&str; 10] = [
 
 /// The last lasts beyond the load.
 const TIMES: [&str; 4] = ["", "for = '500ms'\nevery = '4s'", "for = '1s'\nwhen = 'writing'", "for = '1h'"];
-
-#[test]
-fn the_forms_have_every_kind_of_fault() {
-    // Those of an operator need more of a workload, and are written back in `clusters.rs`.
-    for kind in FAULTS.iter().filter(|kind| Maintenance::of(kind.name).is_none()) {
-        assert!(FORMS.iter().any(|form| form.starts_with(&format!("{} =", kind.name))), "{}", kind.name);
-    }
-}
 
 proptest! {
     #![proptest_config(ProptestConfig {

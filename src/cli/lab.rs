@@ -90,7 +90,7 @@ pub fn main(args: &LabArgs) -> Exit {
         words.extend(args.trace.then(|| "--trace".to_owned()));
         words.extend(args.file.iter().map(|file| file.display().to_string()));
         words.extend(tour.iter().flat_map(|tour| ["--tour".to_owned(), tour.name.to_owned()]));
-        words.extend(flags(overrides));
+        words.extend(overrides.flags());
         words.extend(args.isolation.flags());
         words.extend(["--seed".to_owned(), seed.to_string()]);
         let options = Options {

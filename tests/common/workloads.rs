@@ -2,7 +2,6 @@
 
 use std::path::{Path, PathBuf};
 
-use serde_json::Value as Json;
 use workload::{Overrides, Workload, WorkloadErrors};
 
 /// The folder of the repository, from any of its packages.
@@ -61,26 +60,4 @@ pub fn parse(text: &str) -> Result<Workload, WorkloadErrors> {
 pub fn edited(from: &str, to: &str) -> String {
     assert_eq!(BASE.matches(from).count(), 1, "{from:?} is not in the base exactly once");
     BASE.replacen(from, to, 1)
-}
-
-/// A compiled JSON Schema.
-pub struct Validator(boon::Schemas, boon::SchemaIndex);
-
-impl Validator {
-    /// Compiles `schema`, which also checks it against the meta-schema of its draft.
-    pub fn new(schema: Json) -> Self {
-        let (mut schemas, mut compiler) = (boon::Schemas::new(), boon::Compiler::new());
-        compiler.add_resource("schema.json", schema).unwrap();
-        let index = compiler.compile("schema.json", &mut schemas).unwrap_or_else(|error| panic!("{error:#}"));
-        Validator(schemas, index)
-    }
-
-    /// What is wrong with `document`, if anything.
-    pub fn error(&self, document: &Json) -> Option<String> {
-        self.0.validate(document, self.1).err().map(|error| format!("{error:#}"))
-    }
-
-    pub fn is_valid(&self, document: &Json) -> bool {
-        self.error(document).is_none()
-    }
 }

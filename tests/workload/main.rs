@@ -1,12 +1,10 @@
-//! Workload files and rubrics in the commands, runs and gradings that use them.
+//! The commands that read workloads, rubrics and stored files.
 
 mod built_in;
-mod plan;
-mod provision;
-mod rubric;
-mod shipped;
+mod commands;
 mod stored;
 #[path = "../common/workloads.rs"]
+#[expect(dead_code, reason = "other tests use the rest")]
 mod workloads;
 
-use workloads::{BASE, Validator, edited, parse, shipped};
+use workloads::{BASE, shipped};

@@ -216,19 +216,7 @@ pub(super) mod tests {
     use cluster::sandbox::NodeView;
 
     pub fn rules() -> SubmissionRules {
-        SubmissionRules {
-            node: String::new(),
-            programs: Default::default(),
-            alternatives: Vec::new(),
-            compose: None,
-            requires: Vec::new(),
-            build: None,
-            build_timeout: Duration::from_secs(60),
-            build_network: false,
-            env: std::collections::BTreeMap::new(),
-            limits: Vec::new(),
-            max_size: 0,
-        }
+        SubmissionRules { build_timeout: Duration::from_secs(60), ..Default::default() }
     }
 
     /// Without root, the namespace's init has the build's user, so the build can delay its exit.

@@ -10,7 +10,7 @@ use std::time::Duration;
 pub const DIR: &str = "{{ dir }}";
 
 /// A rubric, as in its file, with resolved paths.
-#[derive(Clone, Debug, PartialEq)]
+#[derive(Clone, Debug, Default, PartialEq)]
 pub struct Rubric {
     pub name: String,
     /// A description; may be empty.
@@ -38,7 +38,7 @@ pub struct Reference {
 }
 
 /// The requirements for submissions, and how they are started.
-#[derive(Clone, Debug, PartialEq)]
+#[derive(Clone, Debug, Default, PartialEq)]
 pub struct SubmissionRules {
     /// The command that starts a node, used for `{{ node }}` in workloads, with [`DIR`] for the submission's folder.
     /// Empty with `compose`.
@@ -74,7 +74,7 @@ pub struct ComposeRules {
 }
 
 /// A workload and its points.
-#[derive(Clone, Debug, PartialEq)]
+#[derive(Clone, Debug, Default, PartialEq)]
 pub struct RubricItem {
     /// Its name; by default the workload's file name without extension.
     pub name: String,
@@ -120,9 +120,10 @@ pub struct CheckPoints {
 }
 
 /// How the results of repeats are converted to points.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Credit {
     /// In proportion to the decided repeats that passed.
+    #[default]
     Share,
     /// All points if no decided repeat failed, otherwise none.
     AllOrNothing,

@@ -269,35 +269,20 @@ mod tests {
         let check = |check: &str, points| CheckPoints { check: check.to_owned(), points };
         let item = RubricItem {
             name: "outage".into(),
-            about: String::new(),
             workload: "outage.toml".into(),
             repeats,
             timeout: Duration::from_secs(60),
-            checker_files: Vec::new(),
-            proto_files: Vec::new(),
-            fixed_ports: false,
-            programs: Vec::new(),
             tables: vec!["cluster".to_owned()],
-            instructors_nodes: Vec::new(),
-            protocol: None,
-            set: Vec::new(),
-            vars: Vec::new(),
             checks: vec![check("convergence", 10.0), check("lww", 5.0)],
             credit,
             visible: true,
+            ..Default::default()
         };
         let submission = SubmissionRules {
             node: "{{ dir }}/node".into(),
-            programs: Default::default(),
-            alternatives: Vec::new(),
-            compose: None,
-            requires: Vec::new(),
-            build: None,
             build_timeout: Duration::from_secs(60),
-            build_network: false,
-            env: BTreeMap::new(),
-            limits: Vec::new(),
             max_size: 1 << 20,
+            ..Default::default()
         };
         Rubric {
             name: "Lab".into(),

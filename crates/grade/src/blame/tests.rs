@@ -1,35 +1,24 @@
 //! Tests of all ways in which a run can end, and who is responsible.
 
-use std::path::PathBuf;
 use std::time::Duration;
 
 use serde_json::{Value as Json, json};
 
 use super::*;
 use crate::record::HostLoad;
-use crate::rubric::{CheckPoints, Credit};
+use crate::rubric::CheckPoints;
 use runner::host::MachineState;
 
 fn item() -> RubricItem {
     let points = |check: &str| CheckPoints { check: check.into(), points: 1.0 };
     RubricItem {
         name: "outage".into(),
-        about: String::new(),
-        workload: PathBuf::new(),
         repeats: 1,
-        checker_files: Vec::new(),
-        proto_files: Vec::new(),
-        fixed_ports: false,
-        programs: Vec::new(),
         tables: vec!["cluster".to_owned()],
-        instructors_nodes: Vec::new(),
-        protocol: None,
         timeout: Duration::from_secs(90),
-        set: Vec::new(),
-        vars: Vec::new(),
         checks: vec![points("convergence"), points("read-your-writes")],
-        credit: Credit::Share,
         visible: true,
+        ..Default::default()
     }
 }
 

@@ -1,9 +1,8 @@
-use std::collections::BTreeMap;
 use std::time::Duration;
 
 use super::*;
 use crate::record::{Blame, Breakdown, CheckMark, JournalLine, Mark, Prepared, UnitId, UnitRecord, Unscored};
-use crate::rubric::{CheckPoints, Credit, RubricItem, SubmissionRules};
+use crate::rubric::{CheckPoints, RubricItem, SubmissionRules};
 use reports::finding::Finding;
 
 /// A name with a spreadsheet formula, a tag, the end of a CDATA section, a pipe and quotes.
@@ -17,18 +16,10 @@ fn rubric() -> Rubric {
         workload: "/labs/outage.toml".into(),
         repeats: 2,
         timeout: Duration::from_secs(60),
-        checker_files: Vec::new(),
-        proto_files: Vec::new(),
-        fixed_ports: false,
-        programs: Vec::new(),
         tables: vec!["cluster".to_owned()],
-        instructors_nodes: Vec::new(),
-        protocol: None,
-        set: Vec::new(),
-        vars: Vec::new(),
         checks,
-        credit: Credit::Share,
         visible,
+        ..Default::default()
     };
     let items = vec![
         item("outage", true, vec![check("convergence", 10.0), check("lww", 2.5)]),
@@ -36,16 +27,9 @@ fn rubric() -> Rubric {
     ];
     let submission = SubmissionRules {
         node: "python3 {{ dir }}/node.py".into(),
-        programs: Default::default(),
-        alternatives: Vec::new(),
-        compose: None,
-        requires: Vec::new(),
-        build: None,
         build_timeout: Duration::from_secs(60),
-        build_network: false,
-        env: BTreeMap::new(),
-        limits: Vec::new(),
         max_size: 1 << 20,
+        ..Default::default()
     };
     Rubric {
         name: "Lab <2>".into(),

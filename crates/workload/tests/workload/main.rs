@@ -18,16 +18,21 @@ mod matrix;
 mod mutation;
 mod plain;
 mod properties;
+mod provision;
 mod rare;
 mod schema;
 mod setup;
+mod shipped;
+#[path = "../../../../tests/common/validator.rs"]
+mod validator;
 #[path = "../../../../tests/common/workloads.rs"]
 mod workloads;
 
 use std::path::Path;
 
+use validator::Validator;
 use workload::{Overrides, Workload};
-use workloads::{BASE, Validator, edited, parse, root, shipped};
+use workloads::{BASE, edited, parse, root, shipped};
 
 /// `text`, derived from [`BASE`], with a protocol that reports the leader.
 fn led(text: &str) -> String {

@@ -1,7 +1,12 @@
 //! Rubrics: parsing, exact error messages and agreement with the schema.
 
+#[path = "../../../tests/common/validator.rs"]
+mod validator;
+#[path = "../../../tests/common/workloads.rs"]
+#[expect(dead_code, reason = "other tests use the rest")]
+mod workloads;
+
 use std::fmt::Write as _;
-use std::path::Path;
 use std::time::Duration;
 
 use config::Problems;
@@ -30,7 +35,7 @@ checks = { durability = 0 }
 /// Loads a rubric from a folder that links to the shipped workloads.
 fn read(text: &str) -> Result<Rubric, Problems> {
     let folder = tempfile::tempdir().unwrap();
-    let shipped = Path::new(env!("CARGO_MANIFEST_DIR")).join("workloads");
+    let shipped = workloads::root().join("workloads");
     std::os::unix::fs::symlink(shipped, folder.path().join("workloads")).unwrap();
     let path = folder.path().join("rubric.toml");
     std::fs::write(&path, text).unwrap();
@@ -127,8 +132,8 @@ fn every_mistake_is_shown_where_it_was_made() {
 
 #[test]
 fn shipped_rubrics_are_right_and_conform_to_the_schema() {
-    let validator = crate::Validator::new(parse::schema());
-    let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("workloads/rubrics");
+    let validator = validator::Validator::new(parse::schema());
+    let folder = workloads::root().join("workloads/rubrics");
     let mut seen = 0;
     for entry in std::fs::read_dir(folder).unwrap() {
         let path = entry.unwrap().path();
@@ -157,7 +162,7 @@ fn a_rubric_finds_a_checker_only_beside_its_workload() {
     let rubric = |command: &str, more: &str| {
         std::fs::write(
             folder.path().join("w.toml"),
-            format!("{}[checkers.seats]\ncommand = {command:?}\n", crate::BASE),
+            format!("{}[checkers.seats]\ncommand = {command:?}\n", workloads::BASE),
         )
         .unwrap();
         let text = format!(

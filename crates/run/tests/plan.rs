@@ -1,11 +1,14 @@
 //! The plan into which a workload is resolved.
 
+#[path = "../../../tests/common/workloads.rs"]
+#[expect(dead_code, reason = "other tests use the rest")]
+mod workloads;
+
 use std::net::{Ipv4Addr, SocketAddr};
 
 use run::folder::Folder;
 use run::prepare::plan::{Addresses, ClusterPlan};
-
-use super::{edited, parse};
+use workloads::{edited, parse};
 
 /// Each link has the address 127.0.FROM.TO, by the first letters of its ends.
 fn resolve(text: &str, hosts: &[(&str, Ipv4Addr)]) -> (ClusterPlan, Folder) {
@@ -70,4 +73,40 @@ fn a_client_program_reaches_every_node_by_links_of_its_own() {
     assert_eq!((program.count, program.process.confinement.number), (1, 3));
     assert_eq!(program.process.cwd, folder.nodes().join("clients"));
     assert!(plan.nodes.iter().all(|node| node.traced.is_none()));
+}
+
+#[test]
+#[cfg(target_os = "linux")]
+fn the_refusal_of_one_port_for_all_says_how_to_allow_namespaces() {
+    use reports::progress::ProgressMode;
+    use run::engine::Options;
+    use run::folder::Folder;
+    use run::start::launch;
+
+    let results = tempfile::tempdir().unwrap();
+    let folder = Folder::create(results.path(), "base", 1, &[], std::time::UNIX_EPOCH).unwrap();
+    let options = Options {
+        results: results.path().to_owned(),
+        progress: ProgressMode::Quiet,
+        interrupt: Default::default(),
+        rerun: String::new(),
+        cell: Vec::new(),
+        isolation: None,
+        hidden: Vec::new(),
+        ends_at: None,
+        simulation: None,
+    };
+    for ports in ["same-port = true", "port = [5000, 5001, 5001]"] {
+        let mut workload = parse(&edited("nodes =", &format!("{ports}\nnodes ="))).unwrap();
+        // The nodes then get no networks of their own, as on a machine that forbids them.
+        workload.cluster.host_network = true;
+        let Err(launch::SetupError::System(failure)) = launch::system(&workload, &options, &folder, false)
+        else {
+            panic!("{ports} was not refused");
+        };
+        for remedy in ["sysctl kernel.apparmor_restrict_unprivileged_userns=0", "seccomp=unconfined"] {
+            assert!(failure.what.contains(remedy), "{}", failure.what);
+        }
+        std::fs::remove_file(folder.history()).unwrap();
+    }
 }

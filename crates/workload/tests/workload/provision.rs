@@ -161,39 +161,3 @@ fn shared_folders_are_there_and_stay_the_same_wherever_the_file_goes() {
     let errors = load("[\"models\", \"nowhere\"]").unwrap_err().to_string();
     assert!(errors.contains("`cluster.shared.1` names no directory: "), "{errors}");
 }
-
-#[test]
-#[cfg(target_os = "linux")]
-fn the_refusal_of_one_port_for_all_says_how_to_allow_namespaces() {
-    use reports::progress::ProgressMode;
-    use run::engine::Options;
-    use run::folder::Folder;
-    use run::start::launch;
-
-    let results = tempfile::tempdir().unwrap();
-    let folder = Folder::create(results.path(), "base", 1, &[], std::time::UNIX_EPOCH).unwrap();
-    let options = Options {
-        results: results.path().to_owned(),
-        progress: ProgressMode::Quiet,
-        interrupt: Default::default(),
-        rerun: String::new(),
-        cell: Vec::new(),
-        isolation: None,
-        hidden: Vec::new(),
-        ends_at: None,
-        simulation: None,
-    };
-    for ports in ["same-port = true", "port = [5000, 5001, 5001]"] {
-        let mut workload = parse(&edited("nodes =", &format!("{ports}\nnodes ="))).unwrap();
-        // The nodes then get no networks of their own, as on a machine that forbids them.
-        workload.cluster.host_network = true;
-        let Err(launch::SetupError::System(failure)) = launch::system(&workload, &options, &folder, false)
-        else {
-            panic!("{ports} was not refused");
-        };
-        for remedy in ["sysctl kernel.apparmor_restrict_unprivileged_userns=0", "seccomp=unconfined"] {
-            assert!(failure.what.contains(remedy), "{}", failure.what);
-        }
-        std::fs::remove_file(folder.history()).unwrap();
-    }
-}

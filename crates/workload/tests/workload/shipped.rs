@@ -1,16 +1,13 @@
 //! The shipped workloads.
 
-use std::path::{Path, PathBuf};
-use std::process::Command;
-
-use clap::Parser as _;
+use std::path::Path;
 use std::time::Duration;
 
 use histories::history::Durability;
 use workload::fault::Demand;
 use workload::{CheckMode, ClientSpec, NodeFacts, Overrides, PeerFacts, Workload, render_node};
 
-use super::shipped;
+use super::{root, shipped};
 
 fn load(path: &Path) -> Workload {
     Workload::load(path, &Overrides::default()).unwrap_or_else(|errors| panic!("{errors}"))
@@ -67,7 +64,7 @@ fn all_are_right_and_say_what_they_are() {
 
 /// A workload's folder, e.g. `quorum-lab` for `quorum/lab`; `lww` at the top level.
 fn system(path: &Path) -> String {
-    let folder = path.parent().unwrap().strip_prefix(env!("CARGO_MANIFEST_DIR")).unwrap();
+    let folder = path.parent().unwrap().strip_prefix(root()).unwrap();
     match folder.strip_prefix("workloads").unwrap().to_str().unwrap() {
         "" => "lww".to_owned(),
         folder => folder.replace('/', "-"),
@@ -195,7 +192,7 @@ fn what_memory_excuses_is_not_required() {
 #[test]
 fn chaos_leaves_time_for_an_election_at_last() {
     for name in ["pubsub/chaos.toml", "quorum/chaos.toml"] {
-        let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("workloads").join(name);
+        let path = root().join("workloads").join(name);
         for seed in 0..20 {
             let workload =
                 Workload::load(&path, &Overrides { seed: Some(seed), ..Overrides::default() }).unwrap();
@@ -252,7 +249,7 @@ fn what_the_results_keep_loads_to_the_same_workload() {
 
 #[test]
 fn commands_are_the_lab_s() {
-    let workload = load(&Path::new(env!("CARGO_MANIFEST_DIR")).join("workloads/skew.toml"));
+    let workload = load(&root().join("workloads/skew.toml"));
     let peer = |id: &str, host: &str, port| PeerFacts {
         id: id.to_owned(),
         host: host.to_owned(),
@@ -328,7 +325,7 @@ fn overrides_override() {
 fn who_promises_a_new_leader_takes_the_old_one_away_for_longer_than_an_election() {
     /// The checks' margins at both ends of a fault, plus the time to detect a missing leader.
     const MARGIN: Duration = Duration::from_secs(2);
-    let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("workloads");
+    let folder = root().join("workloads");
     let files = ["quorum", "quorum/lab", "pubsub", "etcd"].map(|name| std::fs::read_dir(folder.join(name)));
     let files = files.into_iter().flat_map(Result::unwrap).map(|entry| entry.unwrap().path());
     let mut checked = 0;
@@ -350,142 +347,9 @@ fn who_promises_a_new_leader_takes_the_old_one_away_for_longer_than_an_election(
     assert!(checked >= 9, "only {checked}");
 }
 
-/// The documentation and the README.
-fn pages() -> impl Iterator<Item = PathBuf> {
-    let folder = Path::new(env!("CARGO_MANIFEST_DIR"));
-    let docs = std::fs::read_dir(folder.join("docs")).unwrap().map(|entry| entry.unwrap().path());
-    let within = |path: PathBuf| {
-        let inner = std::fs::read_dir(&path).into_iter().flatten();
-        inner.map(|entry| entry.unwrap().path()).chain([path])
-    };
-    let pages = docs.flat_map(within).filter(|path| path.extension().is_some_and(|kind| kind == "md"));
-    pages.chain([folder.join("README.md")])
-}
-
-/// A page's shell commands that use a shipped workload, without the program name.
-fn documented_commands(page: &str) -> Vec<String> {
-    let text = page.replace("\\\n", " ").replace('`', "\n");
-    let lines = text.lines().map(str::trim);
-    let meant = lines.filter_map(|line| {
-        let line = line.strip_prefix("cargo run -- ").or_else(|| line.strip_prefix("harness "))?;
-        ["run ", "try ", "lab "].into_iter().find_map(|command| line.strip_prefix(command))
-    });
-    // Other files are the reader's own.
-    let is_shipped = |first: &str| {
-        first.starts_with("workloads/") || !(first.starts_with('-') || first.ends_with(".toml"))
-    };
-    meant.filter(|rest| rest.split(' ').next().is_some_and(is_shipped)).map(str::to_owned).collect()
-}
-
-#[test]
-fn the_commands_in_the_documentation_fit_the_shipped_workloads() {
-    let folder = Path::new(env!("CARGO_MANIFEST_DIR"));
-    // Validation looks for the programs that a workload starts, but does not run them.
-    let programs = tempfile::tempdir().unwrap();
-    for program in ["python3", "redis-server", "etcd", "psql"] {
-        std::os::unix::fs::symlink("/bin/sh", programs.path().join(program)).unwrap();
-    }
-    let path = format!("{}:{}", programs.path().display(), std::env::var("PATH").unwrap());
-    let mut checked = 0;
-    for page in pages() {
-        for command in documented_commands(&std::fs::read_to_string(&page).unwrap()) {
-            // Flags of `run` and `try` that do not change the workload, and user-supplied files.
-            let flags = [
-                "--isolation full",
-                "--fail-fast",
-                "--simulate",
-                "--confidence 99%",
-                "--compose compose.yaml",
-                "--write my.toml",
-                "--protocol my.toml",
-                "--protocol path/to/chat.toml",
-            ];
-            let plain = flags.iter().fold(command.clone(), |command, flag| command.replace(flag, ""));
-            // The user-supplied program must exist.
-            let own = |word: &str| match word.split_once(".py") {
-                Some((_, rest)) => format!("tests/nodes/first_try.py{rest}"),
-                None => word.to_owned(),
-            };
-            let plain = plain.split(' ').map(own).collect::<Vec<_>>().join(" ");
-            let output = Command::new("sh")
-                .current_dir(folder)
-                .env("PATH", &path)
-                .args(["-c", &format!("{:?} validate {plain}", env!("CARGO_BIN_EXE_harness"))])
-                .output()
-                .unwrap();
-            let said = String::from_utf8_lossy(&output.stderr);
-            assert!(output.status.success(), "{}: {command}\n{said}", page.display());
-            checked += 1;
-        }
-    }
-    assert!(checked > 30, "found only {checked} commands");
-}
-
-#[test]
-fn the_commands_in_the_documentation_have_flags_that_exist() {
-    let mut checked = 0;
-    for page in pages() {
-        let text = std::fs::read_to_string(&page).unwrap().replace("\\\n", " ");
-        // Not a synopsis with `[--flag]`.
-        for line in text.lines().filter(|line| !line.contains(" [--")) {
-            let line = line.trim().trim_start_matches("$ ").replace("cargo run --", "harness");
-            if !line.starts_with("harness ") {
-                continue;
-            }
-            let words = shell_words::split(&line.replace("$SLURM_ARRAY_TASK_ID", "1")).unwrap();
-            let parsed = harness::cli::Cli::try_parse_from(
-                words.iter().take_while(|word| !["||", ">"].contains(&word.as_str())),
-            );
-            assert!(parsed.is_ok(), "{}: {line}\n{}", page.display(), parsed.unwrap_err());
-            checked += 1;
-        }
-    }
-    assert!(checked > 40, "found only {checked} commands");
-}
-
-#[test]
-fn the_command_line_validates_and_shows_the_schedule() {
-    let harness = env!("CARGO_BIN_EXE_harness");
-    let folder = env!("CARGO_MANIFEST_DIR");
-    let run =
-        |arguments: &[&str]| Command::new(harness).current_dir(folder).args(arguments).output().unwrap();
-
-    let output = run(&["validate", "--schedule", "--seed", "7", "workloads/outage.toml"]);
-    assert_eq!(output.status.code(), Some(0));
-    insta::assert_snapshot!("validate_schedule", String::from_utf8(output.stdout).unwrap());
-
-    let output = run(&["validate", "workloads/outage.toml", "workloads/outge.toml"]);
-    assert_eq!(output.status.code(), Some(2));
-    assert!(String::from_utf8(output.stdout).unwrap().starts_with("ok workloads/outage.toml: outage"));
-    let stderr = String::from_utf8(output.stderr).unwrap();
-    assert!(stderr.contains("did you mean `workloads/outage.toml`?"), "{stderr}");
-    assert!(!stderr.contains('\u{1b}'));
-
-    let output = run(&["validate", "workloads/protocols/pubsub.toml"]);
-    assert_eq!(output.status.code(), Some(0));
-    let stdout = String::from_utf8(output.stdout).unwrap();
-    assert_eq!(
-        stdout,
-        "ok workloads/protocols/pubsub.toml: protocol pubsub over line: publish, history, subscribe, status, ready\n"
-    );
-    let wrong = tempfile::Builder::new().suffix(".toml").tempfile().unwrap();
-    std::fs::write(wrong.path(), "transport = \"stdio\"\ndelivr = 'x'\n[broadcast]\nline = 'y'\n").unwrap();
-    let output = run(&["validate", wrong.path().to_str().unwrap()]);
-    assert_eq!(output.status.code(), Some(2));
-    let stderr = String::from_utf8(output.stderr).unwrap();
-    for part in ["unknown key `delivr` at the top level\n", ":2:1\n", "^ did you mean `deliver`?\n"] {
-        assert!(stderr.contains(part), "{stderr}");
-    }
-
-    let output = run(&["schema"]);
-    assert_eq!(output.status.code(), Some(0));
-    let printed: serde_json::Value = serde_json::from_slice(&output.stdout).unwrap();
-    assert_eq!(printed, workload::schema::schema());
-}
-
 #[test]
 fn only_messages_with_an_id_are_repeated() {
-    let root = Path::new(env!("CARGO_MANIFEST_DIR"));
+    let root = super::root();
     let file = root.join("workloads/pubsub/duplicates.toml");
     let parse = |protocol: Option<&str>| {
         let overrides = Overrides {
@@ -508,10 +372,7 @@ fn only_messages_with_an_id_are_repeated() {
 
 #[test]
 fn the_suite_for_etcd_has_each_workload_with_each_nemesis() {
-    let cells = Workload::load_cells(
-        &Path::new(env!("CARGO_MANIFEST_DIR")).join("workloads/jepsen/etcd.toml"),
-        &Overrides::default(),
-    );
+    let cells = Workload::load_cells(&root().join("workloads/jepsen/etcd.toml"), &Overrides::default());
     let cells = cells.unwrap_or_else(|errors| panic!("{errors}")).list;
     assert_eq!(cells.len(), 56);
     let kinds = |workload: &Workload| histories::sorted(workload.directed_kinds());

@@ -114,14 +114,14 @@ fn the_findings_of_a_checker_are_violations_and_a_stored_run_shows_them_without_
 }
 
 #[test]
-fn a_checker_keeps_its_name_when_a_built_in_check_gets_it() {
+fn a_checker_takes_the_place_of_the_built_in_check_of_its_name() {
     let lab = lab(BLAMES);
-    fs::write(lab.file(), WORKLOAD.replace("checkers.mine", "checkers.lamport")).unwrap();
+    fs::write(lab.file(), WORKLOAD.replace("checkers.mine", "checkers.lww")).unwrap();
     // The built-in check refuses values that repeat.
-    let ran = lab.run(&["--set", "checks.lamport=required", "--set", "load.values=small"]);
+    let ran = lab.run(&["--set", "checks.lww=required", "--set", "load.values=small"]);
     let stored = command(&lab, &["check", lab.folder().to_str().unwrap()]);
     for ended in [ran, stored] {
-        for shown in ["The check lamport found 1 violation", "Nobody writes twice."] {
+        for shown in ["The check lww found 1 violation", "Nobody writes twice."] {
             assert!(ended.expect_code(1).stdout.contains(shown), "{shown}: {}", ended.stdout);
         }
     }

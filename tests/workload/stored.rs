@@ -202,6 +202,17 @@ fn only_older_results_are_read_by_their_sentences() {
 }
 
 #[test]
+fn older_results_get_headlines_and_keep_a_checker_whose_name_a_later_check_has() {
+    let mut results = stored_results("e5dee82");
+    results["checks"][1]["name"] = "lamport".into();
+    let folder = tempfile::tempdir().unwrap();
+    std::fs::write(folder.path().join("results.json"), results.to_string()).unwrap();
+    let read = Results::read(folder.path()).unwrap();
+    assert_eq!([read.checks[0].built_in, read.checks[1].built_in], [Some(true), Some(false)]);
+    assert!(!read.checks[0].violations[0].headline.is_empty());
+}
+
+#[test]
 fn messages_are_traced() {
     let (code, trace, _) = run("trace", &stored("e5dee82", ""), "100003");
     assert!(code == Some(0) && trace.contains("POST /replicate"), "{trace}");

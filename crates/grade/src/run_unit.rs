@@ -151,7 +151,10 @@ pub fn run(
         // The run must end before its time limit, as there is no verdict otherwise.
         sets.push(format!("settle.at-most={}s", item.timeout.as_secs() / 3));
     }
-    let words = unit.arguments(|_| true).into_iter().chain(sets.iter().map(|set| format!("--set={set}")));
+    let words = unit
+        .arguments(|_| true)
+        .into_iter()
+        .chain(sets.into_iter().flat_map(|set| ["--set".to_owned(), set]));
     let mut flags: Vec<OsString> = words.map(Into::into).collect();
     flags.extend(["--isolation", unit.isolation].map(Into::into));
     flags.extend(unit.hidden.iter().flat_map(|folder| ["--hide".into(), folder.into()]));

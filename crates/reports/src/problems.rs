@@ -341,8 +341,8 @@ mod tests {
             let log = check("log", vec![of("lost-acknowledged", [1, 9]), of("diverged", [8, 9])]);
             group(&[log]).iter().map(Problem::title).collect::<Vec<_>>()
         };
-        assert_eq!(problems("history"), ["lost-acknowledged: topic", "diverged: topic"]);
-        assert_eq!(problems("publish"), ["lost-acknowledged: topic"]);
+        assert_eq!(problems("history"), ["lost-acknowledged", "diverged"]);
+        assert_eq!(problems("publish"), ["lost-acknowledged"]);
     }
 
     #[test]
@@ -354,7 +354,7 @@ mod tests {
         };
         let checks = ["total-order", "same-order"].map(chat);
         let titles: Vec<String> = group(&checks).iter().map(Problem::title).collect();
-        assert_eq!(titles, ["duplicate: A", "order: A"]);
+        assert_eq!(titles, ["duplicate", "order"]);
     }
 
     #[test]
@@ -430,20 +430,10 @@ mod tests {
     #[test]
     fn violations_are_counted_in_keys_or_messages() {
         let keys = |count: u64| (0..count).map(|key| found("diverged", &format!("k{key}"), "B", &[key], ""));
-        let mut many = check("convergence", keys(28).collect());
-        assert_eq!(
-            (many.count(), group(std::slice::from_ref(&many))[0].title()),
-            ("28 wrong keys".into(), "diverged: 28 keys".into())
-        );
-        many.violations_total = 3_000;
-        assert_eq!(group(std::slice::from_ref(&many))[0].title(), "diverged: at least 28 keys");
-        let one = check("convergence", keys(1).collect());
-        assert_eq!((one.count(), group(&[one])[0].title()), ("1 wrong key".into(), "diverged: k0".into()));
+        assert_eq!(check("convergence", keys(28).collect()).count(), "28 wrong keys");
+        assert_eq!(check("convergence", keys(1).collect()).count(), "1 wrong key");
         let silent = check("convergence", vec![found("no-answer", "", "B", &[], "")]);
-        assert_eq!(
-            (silent.count(), group(&[silent])[0].title()),
-            ("1 violation".into(), "no-answer: B".into())
-        );
+        assert_eq!(silent.count(), "1 violation");
         let mut log = check("log", vec![found("lost-acknowledged", "topic", "B", &[1], "")]);
         log.violations_total = 348;
         assert_eq!(log.count(), "348 wrong messages");

@@ -1,10 +1,13 @@
 //! Where the nodes of a workload run, and what follows from that and from its shape: its [`Offer`].
 
+use std::collections::BTreeMap;
+
 use crate::fault::when::When;
 use crate::fault::{Demand, ScheduledFault, kinds};
 use crate::{ClusterSpec, PlainWorkload, Workload};
 use checks::offer::{EXTERNAL, FAILOVER, HOST_NETWORK, HOSTS, IMAGES, MEMBERS, PACKETS, SHARDS};
 use checks::{Capability, Offer};
+use config::{Section, list};
 use histories::history::Maintenance;
 
 /// What the backend offers, given whether `[cluster]` has a key.
@@ -57,5 +60,42 @@ impl ScheduledFault {
         let hits_process = self.demands.iter().any(|demand| matches!(demand, Demand::Process { .. }));
         needs.extend(hits_process.then_some(Capability::Sandbox));
         needs
+    }
+}
+
+/// Reports hosts that do not fit the nodes.
+pub(crate) fn check_hosts(section: &Section<'_>, workload: &Workload) {
+    let Workload { cluster, roster, .. } = workload;
+    let expected = format!("expected {}", list(&roster.nodes, "or"));
+    for table in ["hosts", "addresses"].into_iter().filter_map(|key| section.field(key)?.entries("a table")) {
+        for (_, field) in table.iter().filter(|(entry, _)| !roster.contains(&entry.key)) {
+            field.fail("is for a node that this workload does not have", expected.clone());
+        }
+    }
+    let Some(field) = section.field("hosts") else {
+        return section.reject("addresses", "is for nodes on hosts", "expected `hosts` too");
+    };
+    let missing: Vec<&String> = roster.iter().filter(|node| !cluster.hosts.contains_key(*node)).collect();
+    if !missing.is_empty() {
+        field.fail(
+            format!("has no host for {}", list(&missing, "and")),
+            "expected one for each node; nodes may share a host",
+        );
+    }
+    let mut first_ports = BTreeMap::new();
+    for (place, node) in roster.iter().enumerate().filter(|_| missing.is_empty()) {
+        let port = workload.layout().own_port(place);
+        if let Some(other) = first_ports.insert((cluster.hosts.get(node), port), node) {
+            field.fail(
+                format!("has one host for {other} and {node}, which both have port {port}"),
+                "expected a host for each, or no `same-port`",
+            );
+        }
+    }
+    if !cluster.shared.is_empty() && histories::sorted(cluster.hosts.values()).len() > 1 {
+        field.fail("cannot be combined with `shared`", "expected one host for all nodes, or no `shared`");
+    }
+    if !cluster.at.is_empty() {
+        field.fail("cannot be combined with `at`", "expected at most one of them");
     }
 }

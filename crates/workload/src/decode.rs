@@ -441,7 +441,7 @@ fn decode_all(root: &Table, path: &Path, overrides: &Overrides, sink: &Sink<'_>)
     }
     workload.imply_checks();
     if let Some(section) = cluster_section.filter(|_| sink.count() == 0) {
-        sections::nodes::check_hosts(&section, &workload);
+        super::backend::check_hosts(&section, &workload);
     }
     if sink.count() == 0 {
         workload.resolved = resolved::resolved(&workload, root, workload_dir);

@@ -147,11 +147,13 @@ pub(crate) fn load(
     duration: Option<Duration>,
     protocol: Option<&Protocol>,
 ) -> Option<LoadSpec> {
-    let keys = LoadKeys::read(section);
+    let (mistakes, given) = (section.sink().count(), LoadKeys::read_leniently(section)?);
+    let is_valid = section.sink().count() == mistakes;
     let kind = section.sink().unless_wrong(|| kind().read(section, "kind"))?;
     let kind = if kind.custom.is_some() { custom::load(section)? } else { kind };
     // The mix is not held against a protocol that is for another kind, as that mistake explains all others.
     let protocol = protocol.filter(|protocol| fits(section, kind, protocol));
+    refuse_misfits(section, &given, kind, protocol);
     let inputs = inputs::inputs(section, kind);
     let mix = match section.field("mix") {
         None => default_mix(section, kind, protocol),
@@ -159,8 +161,7 @@ pub(crate) fn load(
     };
     let mix = completed(section, mix?, kind, protocol)?;
     let routes = section.field("route").map_or(Some(BTreeMap::new()), |field| routes(&field, kind, &mix));
-    let (given, inputs) = (keys?, inputs?);
-    refuse_misfits(section, &given, kind, protocol);
+    let inputs = inputs.filter(|_| is_valid)?;
     let has_topics = kind.keys == Keys::Topics;
     let keys = match given.keys {
         _ if has_topics && protocol.is_some_and(|protocol| !protocol.has_topics()) => 1,
@@ -205,7 +206,10 @@ fn is_set_up(kind: &Load) -> bool {
 fn refuse_misfits(section: &Section<'_>, given: &LoadKeys, kind: &Load, protocol: Option<&Protocol>) {
     let LoadKeys { clients, burst, once, repeat, .. } = *given;
     let needless = |name, title| section.reject(name, title, format!("expected no `{name}`"));
-    if burst > clients {
+    // If `clients` is wrong, it has its default here.
+    if burst > clients
+        && section.field("clients").is_none_or(|it| it.node.val.scalar() == Some(clients.to_string()))
+    {
         let title = format!("is {burst}, but there are {clients} clients, each with one operation at a time");
         section.reject("burst", title, format!("expected at most load.clients, {clients}"));
     }

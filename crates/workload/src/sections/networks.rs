@@ -45,7 +45,7 @@ pub(super) fn attachments() -> Type<Vec<Attachment>> {
 }
 
 pub(super) fn published_ports() -> Type<Vec<Published>> {
-    limited(text().and_then(published).list("published"))
+    limited(text().and_then(published).list("ports"))
 }
 
 fn limited<T: 'static>(list: Type<Vec<T>>) -> Type<Vec<T>> {

@@ -7,10 +7,10 @@ use super::each_node::{self, NodeTable};
 use super::templates::Trial;
 use super::{cluster, group, image, job, maintenance, needs, setup};
 use crate::fault::roster::Roster;
-use crate::{ClusterSpec, Group, Job, Layout, Needs, SetupStep, Workload};
+use crate::{ClusterSpec, Group, Job, Layout, Needs, SetupStep};
 use clients::client::program::JSON_LINES;
 use clients::client::{Protocol, Transport, maelstrom};
-use config::{Field, Keys, Section, Table, Val, list};
+use config::{Field, Keys, Section, Table, Val};
 use histories::history::Maintenance;
 
 /// Each part is `None` or empty if a mistake was reported in it.
@@ -266,41 +266,4 @@ fn conflict_of_networks(layout: &Layout<'_>) -> Option<String> {
         let (other, _) = published[..at].iter().find(|(_, earlier)| earlier == port)?;
         Some(format!("{other} and {id} publish the port {port}"))
     })
-}
-
-/// Reports hosts that do not fit the nodes.
-pub(crate) fn check_hosts(section: &Section<'_>, workload: &Workload) {
-    let Workload { cluster, roster, .. } = workload;
-    let expected = format!("expected {}", list(&roster.nodes, "or"));
-    for table in ["hosts", "addresses"].into_iter().filter_map(|key| section.field(key)?.entries("a table")) {
-        for (_, field) in table.iter().filter(|(entry, _)| !roster.contains(&entry.key)) {
-            field.fail("is for a node that this workload does not have", expected.clone());
-        }
-    }
-    let Some(field) = section.field("hosts") else {
-        return section.reject("addresses", "is for nodes on hosts", "expected `hosts` too");
-    };
-    let missing: Vec<&String> = roster.iter().filter(|node| !cluster.hosts.contains_key(*node)).collect();
-    if !missing.is_empty() {
-        field.fail(
-            format!("has no host for {}", list(&missing, "and")),
-            "expected one for each node; nodes may share a host",
-        );
-    }
-    let mut first_ports = BTreeMap::new();
-    for (place, node) in roster.iter().enumerate().filter(|_| missing.is_empty()) {
-        let port = workload.layout().own_port(place);
-        if let Some(other) = first_ports.insert((cluster.hosts.get(node), port), node) {
-            field.fail(
-                format!("has one host for {other} and {node}, which both have port {port}"),
-                "expected a host for each, or no `same-port`",
-            );
-        }
-    }
-    if !cluster.shared.is_empty() && histories::sorted(cluster.hosts.values()).len() > 1 {
-        field.fail("cannot be combined with `shared`", "expected one host for all nodes, or no `shared`");
-    }
-    if !cluster.at.is_empty() {
-        field.fail("cannot be combined with `at`", "expected at most one of them");
-    }
 }

@@ -169,9 +169,17 @@ impl<'a> Layout<'a> {
         let group = |(name, nodes): &(String, Vec<String>)| {
             (name.clone(), listed(&those(&|node| nodes.contains(node))))
         };
+        // These come before `[vars]`, as stored workloads may have variables of the same names.
+        let mut values = BTreeMap::from([
+            ("members".to_owned(), listed(&those(&|node| is_own(node) && !now.outside.contains(node)))),
+            ("joined".to_owned(), Value::from(now.has_joined)),
+            (
+                "groups".to_owned(),
+                Value::from(self.roster.groups.iter().map(group).collect::<BTreeMap<_, _>>()),
+            ),
+        ]);
         let vars = self.vars.iter().chain(self.versions.get(&now.version).into_iter().flatten());
-        let mut values: BTreeMap<_, _> =
-            vars.map(|(name, value)| (name.clone(), Value::from(value.clone()))).collect();
+        values.extend(vars.map(|(name, value)| (name.clone(), Value::from(value.clone()))));
         if let Some((variable, subject)) = &now.subject {
             values.extend(
                 those(&|node| node == subject).first().map(|node| (variable.clone(), described(node))),
@@ -187,12 +195,6 @@ impl<'a> Layout<'a> {
             ("peer_addresses".to_owned(), joined("")),
             ("all".to_owned(), listed(&those(&is_own))),
             ("id".to_owned(), Value::from(id.clone())),
-            ("members".to_owned(), listed(&those(&|node| is_own(node) && !now.outside.contains(node)))),
-            ("joined".to_owned(), Value::from(now.has_joined)),
-            (
-                "groups".to_owned(),
-                Value::from(self.roster.groups.iter().map(group).collect::<BTreeMap<_, _>>()),
-            ),
         ]);
         values
     }

@@ -29,9 +29,6 @@ pub const NODE_NAMES: &[&str] = &[
     "peer_urls",
     "peer_addresses",
     "all",
-    "members",
-    "joined",
-    "groups",
     "dir",
     "harness",
 ];

@@ -81,7 +81,7 @@ pub(crate) fn versions(
     vars: &BTreeMap<String, String>,
 ) -> BTreeMap<String, BTreeMap<String, String>> {
     let variable = |(entry, value): (&Entry, Field<'_>)| {
-        if is_image(entry) {
+        if is_image(entry, vars) {
             return None;
         }
         if !vars.contains_key(&entry.key) {
@@ -108,16 +108,16 @@ pub(crate) fn versions(
     named(field, "a table for each version: [versions.v2]").into_iter().map(version).collect()
 }
 
-/// Whether a key of a version names its image.
-fn is_image(entry: &Entry) -> bool {
-    ["image", "build"].contains(&entry.key.as_str())
+/// Whether a key of a version names its image. Stored workloads may have variables of these names.
+fn is_image(entry: &Entry, vars: &BTreeMap<String, String>) -> bool {
+    ["image", "build"].contains(&entry.key.as_str()) && !vars.contains_key(&entry.key)
 }
 
 /// The `image` or `build` of each version that has one.
-pub(crate) fn images<'a>(field: &Field<'a>) -> Vec<(String, Field<'a>)> {
+pub(crate) fn images<'a>(field: &Field<'a>, vars: &BTreeMap<String, String>) -> Vec<(String, Field<'a>)> {
     let image = |(entry, version): (&Entry, Field<'a>)| {
         let keys = version.entries("a table of variables: [versions.v2]")?;
-        Some((entry.key.clone(), keys.into_iter().find(|(key, _)| is_image(key))?.1))
+        Some((entry.key.clone(), keys.into_iter().find(|(key, _)| is_image(key, vars))?.1))
     };
     named(field, "a table for each version: [versions.v2]").into_iter().filter_map(image).collect()
 }

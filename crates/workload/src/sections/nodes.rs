@@ -78,7 +78,12 @@ pub(crate) fn nodes<'a>(
         .zip(vars)
         .map(|(field, vars)| maintenance::versions(&field, vars))
         .unwrap_or_default();
-    for (version, field) in top.field("versions").iter().flat_map(maintenance::images) {
+    for (version, field) in top
+        .field("versions")
+        .zip(vars)
+        .map(|(field, vars)| maintenance::images(&field, vars))
+        .unwrap_or_default()
+    {
         let Some(cluster) = &mut cluster else { break };
         match cluster.each.is_empty() {
             true => upgrade(cluster, section, (&version, &field)),
@@ -184,7 +189,7 @@ fn upgrade(spec: &mut ClusterSpec, section: &Section<'_>, (version, field): (&st
     let Some(first) = &spec.container else {
         return field.fail(
             "is for nodes in an image",
-            "expected `image` or `build` in [cluster], or another name for the variable",
+            "expected `image` or `build` in [cluster], or a variable of that name in [vars]",
         );
     };
     let Some((new, command)) = image::of_image(section, field) else { return };

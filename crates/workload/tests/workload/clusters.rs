@@ -158,3 +158,9 @@ fn mistakes() {
     }
     insta::assert_snapshot!(page.0);
 }
+
+#[test]
+fn a_stored_workload_keeps_its_variable_of_a_name_that_templates_got_later() {
+    let workload = parse(&BASE.replace("flag = \"old\"", "flag = \"old\", joined = \"own\"")).unwrap();
+    assert_eq!(command(&workload, 0, &workload.layout().first_situation()), "old own A,B,C 3 80");
+}

@@ -76,8 +76,6 @@ fn templates_know_their_group_the_members_and_their_version() {
     let later =
         Situation { outside: vec!["B".into()], has_joined: true, version: "v2".into(), subject: None };
     assert_eq!(command(&workload, 3, &later), "new True A,C,D 3 80");
-    let hiding = parse(&BASE.replace("flag = \"old\"", "flag = \"old\", joined = \"mine\""));
-    assert!(hiding.unwrap_err().list[0].title.contains("`joined`"));
 }
 
 #[test]

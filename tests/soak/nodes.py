@@ -1,6 +1,6 @@
 """Runs the nodes in `tests/nodes/` under the workloads of their lab, and holds the verdicts against their `expected:` lines.
 
-`valid` must pass everywhere. The name of a check must be violated under some workload, with each seed; the shortest are tried first.
+`valid` must pass everywhere. The name of a check must be violated under some workload; the shortest are tried first.
 `bypass` must be refused where links matter, and never be blamed.
 """
 
@@ -23,7 +23,7 @@ VALID, INVALID, UNKNOWN, NOT_CARRIED_OUT = 0, 1, 3, 4
 RESERVE = 0.25
 
 # For each lab, the folders of its nodes and of its workloads.
-LABS = {"lww": (".", "lab2"), "quorum": ("quorum", "quorum/lab"), "broadcast": ("broadcast", "broadcast"), "pubsub": ("pubsub", "pubsub")}
+LABS = [(".", "lab2"), ("quorum", "quorum/lab"), ("broadcast", "broadcast"), ("pubsub", "pubsub")]
 
 # These need files that the labs' workloads do not have. The slow tier runs them.
 LEFT_OUT = ("udp_gossip.py", "menu.py", "starts_slowly.py")
@@ -144,7 +144,7 @@ def perform_until_caught(binary: str, results: Path, node: Path, workloads: list
 
 
 def complaints(node: Path, runs: list[Run]) -> list[str]:
-    """What is wrong with the runs of one node with one seed."""
+    """What is wrong with the runs of one node."""
     mark = expected(node)
     if mark == "valid":
         codes, is_shown = {VALID}, any(run.code == VALID for run in runs)
@@ -161,24 +161,25 @@ def complaints(node: Path, runs: list[Run]) -> list[str]:
 
 def main() -> int:
     parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("lab", choices=LABS)
     parser.add_argument("--binary", required=True)
     parser.add_argument("--results", type=Path, required=True)
-    parser.add_argument("--first-seed", type=int, default=1)
-    parser.add_argument("--seeds", type=int, default=1)
+    parser.add_argument("--seed", type=int, default=1)
+    parser.add_argument("--one-in", type=int, default=1, metavar="N", help="take every Nth node; the seed says which")
     parser.add_argument("--jobs", type=int, default=6 * len(os.sched_getaffinity(0)), help="the most runs side by side")
     args = parser.parse_args()
-    if min(args.seeds, args.jobs) < 1:
-        parser.error("--seeds and --jobs must be at least 1")
-    folder, suite = LABS[args.lab]
-    nodes = [node for node in sorted((NODES / folder).glob("*.*")) if expected(node) and node.name not in LEFT_OUT]
-    workloads = sorted((ROOT / "workloads" / suite).glob("*.toml"), key=lambda workload: (seconds(workload), workload))
-    seeds = range(args.first_seed, args.first_seed + args.seeds)
-    cases = [(node, series, seed) for seed in seeds for node in nodes for series in all_series(node, workloads)]
+    if min(args.one_in, args.jobs) < 1:
+        parser.error("--one-in and --jobs must be at least 1")
+    nodes = [
+        (node, sorted((ROOT / "workloads" / suite).glob("*.toml"), key=lambda workload: (seconds(workload), workload)))
+        for folder, suite in LABS
+        for node in sorted((NODES / folder).glob("*.*"))
+        if expected(node) and node.name not in LEFT_OUT
+    ][args.seed % args.one_in :: args.one_in]
+    cases = [(node, series, args.seed) for node, workloads in nodes for series in all_series(node, workloads)]
     # The longest start first, so that none runs alone in the end.
     cases.sort(key=lambda case: -sum(map(seconds, case[1])))
     if not cases:
-        parser.error(f"the lab {args.lab} has no nodes or no workloads")
+        parser.error("there are no nodes or no workloads")
     args.results.mkdir(parents=True, exist_ok=True)
     with ThreadPoolExecutor(args.jobs) as pool:
         started: list[Future[list[Run]]] = []
@@ -187,7 +188,7 @@ def main() -> int:
                 pass
             started.append(pool.submit(perform_until_caught, args.binary, args.results, *case))
     runs = [run for series in started for run in series.result()]
-    wrong = [line for seed in seeds for node in nodes for line in complaints(node, [run for run in runs if (run.node, run.seed) == (node, seed)])]
+    wrong = [line for node, _ in nodes for line in complaints(node, [run for run in runs if run.node == node])]
     print(*wrong, f"{len(runs)} runs of {len(nodes)} nodes, {len(wrong)} not as expected", sep="\n")
     return 1 if wrong else 0
 

@@ -1,9 +1,9 @@
 //! Nodes that were elected although they lacked acknowledged writes.
 
 use crate::causes::Cause;
-use crate::causes::sent::{came_ns, never_came_between};
 use crate::causes::shown::is_older;
 use crate::causes::terms::reported;
+use crate::causes::timeline::Timeline;
 use crate::facts::reach::answers::leads;
 use crate::facts::{Facts, Write};
 use crate::findings::text::written;
@@ -66,13 +66,11 @@ pub fn elected_without<'h>(history: &'h History, acked: &Op) -> Option<Elected<'
     let lacks_it = all.count(|sent| &*sent.to == node) >= MIN_RECOGNISED
         && match is_passed_on {
             true => only_passed_on(history, &acked.value, [node, leader], op.end_ns())?,
-            false => never_came_between(history, &acked.value, node, (0, op.end_ns())),
+            false => Timeline::of(history, &acked.value, node).never_came((0, op.end_ns())),
         };
     let has_it = |other: &&String| {
-        let mut sent = all.of(&acked.value).iter().filter(|sent| *sent.to == ***other);
-        sent.any(|sent| {
-            let came_ns = came_ns(history, sent).filter(|came_ns| *came_ns < acked.end_ns());
-            came_ns.is_some_and(|came_ns| !history.restarted_between(other, came_ns, op.end_ns()))
+        Timeline::of(history, &acked.value, other).came().any(|(_, came_ns)| {
+            came_ns < acked.end_ns() && !history.restarted_between(other, came_ns, op.end_ns())
         })
     };
     // A forwarding follower may have received only the acknowledgement.
@@ -99,7 +97,7 @@ fn only_passed_on(
 ) -> Option<bool> {
     let all = history.all_sent()?;
     let between = |from: &str, to: &str| all.sent_by(value, from).find(|sent| &*sent.to == to);
-    let never_came = |span| never_came_between(history, value, node, span);
+    let never_came = |span| Timeline::of(history, value, node).never_came(span);
     let request = between(node, leader).filter(|request| request.answer.is_some())?;
     let Some(answer) = between(leader, node).filter(|answer| request.is_answered_by(answer)) else {
         return Some(never_came((0, until_ns)));

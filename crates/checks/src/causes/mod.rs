@@ -2,12 +2,16 @@
 //!
 //! A wrong cause sends the reader to the wrong line of the program, so no cause is better than a guess. A [`Cause`] can
 //! only be built from a condition evaluated on the history; if no condition holds it is empty, and reports omit it.
+//!
+//! `missing` and `older` have the tables of patterns, most telling first. The patterns read a [`timeline::Timeline`].
 
 pub mod clock;
+mod deletes;
 pub mod elected;
-pub mod explain;
 pub mod logged;
+pub mod missing;
 mod mistake;
+pub mod older;
 pub mod overtaken;
 pub mod reads;
 pub mod relabelled;
@@ -19,6 +23,7 @@ pub mod sent;
 pub mod shown;
 pub mod terms;
 pub mod ties;
+pub mod timeline;
 pub mod unsent;
 pub mod unsynced;
 
@@ -26,6 +31,11 @@ use std::fmt;
 use std::ops::Deref;
 
 pub use mistake::Mistake;
+
+/// Minimum number of writes for statements such as "none was ever shown".
+const MIN_WRITES: usize = 5;
+/// Time after which a node that acknowledges first has replicated a write, ns.
+const SENT_ON_NS: u64 = 1_000_000_000;
 
 /// One sentence, or empty if the cause is unknown.
 #[derive(Clone, Debug, Default, PartialEq, Eq, serde::Serialize)]
@@ -51,6 +61,16 @@ impl Cause {
         Cause { text: fact.map(text).unwrap_or_default(), mistake: None }
     }
 
+    /// `cause` if the condition holds.
+    pub fn given(holds: bool, cause: impl FnOnce() -> Cause) -> Self {
+        if holds { cause() } else { Cause::none() }
+    }
+
+    /// The cause that the first fitting pattern finds.
+    pub fn first<T>(patterns: &[impl Fn(&T) -> Cause], case: &T) -> Self {
+        patterns.iter().map(|pattern| pattern(case)).find(|cause| !cause.is_empty()).unwrap_or_default()
+    }
+
     /// Marks a cause as the sign of `mistake`. An unknown cause shows none.
     pub fn shows(self, mistake: Mistake) -> Self {
         Cause { mistake: (!self.is_empty()).then_some(mistake), ..self }
@@ -73,6 +93,11 @@ impl Cause {
             }
             _ => self.or(|| other),
         }
+    }
+
+    /// Both causes, if there is a first one.
+    pub fn and_then(self, other: impl FnOnce() -> Cause) -> Self {
+        if self.is_empty() { self } else { self.and(other()) }
     }
 
     /// `self`, or `text` of the fact if `self` is empty and there is one.

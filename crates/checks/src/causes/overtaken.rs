@@ -1,9 +1,9 @@
 //! How a node resolved out-of-order and concurrent writes of a key.
 
 use crate::causes::replaced::never_taken;
-use crate::causes::sent::{SAME_MOMENT_NS, came_ns, first_since, never_came_between};
 use crate::causes::shown::{got, is_older, last_held, new_version};
 use crate::causes::terms::in_a_later_term;
+use crate::causes::timeline::Timeline;
 use crate::causes::{Cause, Mistake};
 use crate::facts::{Facts, NodeId, Observation, ObservationId, WriteId};
 use crate::findings::text::{at, duration, list, times, written};
@@ -29,12 +29,12 @@ fn stored_answer(facts: &Facts, id: WriteId, held: &Observation) -> Cause {
             .of(&write.op.value)
             .iter()
             .rfind(|sent| &*sent.from == name && sent.time < held.asked_ns())?;
-        let to_node = all.of(held.value).iter().filter(|sent| &*sent.to == name);
-        let mut came = to_node.filter(|sent| {
-            came_ns(history, sent).is_some_and(|ns| (had.time..held.asked_ns()).contains(&ns))
-        });
-        let older = came.next().filter(|_| facts.same_life(held.node, had.time, held.answered_ns()))?;
-        Some((had, older, older.asked.as_ref()?, came_ns(history, older)?))
+        let (older, came_ns) = Timeline::of(history, held.value, name)
+            .came()
+            .find(|(_, ns)| (had.time..held.asked_ns()).contains(ns))?;
+        let asked =
+            older.asked.as_ref().filter(|_| facts.same_life(held.node, had.time, held.answered_ns()))?;
+        Some((had, older, asked, came_ns))
     };
     Cause::of(find(), |(had, older, asked, came_ns)| {
         let [had_at, came_at] = times([had.time, came_ns]);
@@ -129,19 +129,28 @@ impl<'h> LateMessage<'h> {
         if value.is_nil() || !is_older(facts.write(*older), write) || never_taken(facts, newer, node) {
             return None;
         }
-        let (had_ns, since_ns) = had_since(facts, newer, node, until_ns)?;
+        let timeline = facts.timeline(newer, node);
+        // A delete has no value by which the links could recognise it.
+        let brought = timeline.brought.iter().filter(|_| !write.deletes());
+        let handled = brought.filter_map(|sent| Some((sent.time, timeline.handled(sent)?)));
+        let first = match write.node == node {
+            true => own_since(facts, newer, until_ns).map(|ns| (ns, ns)),
+            false => {
+                let in_life =
+                    handled.clone().filter(|(sent_ns, _)| facts.same_life(node, *sent_ns, until_ns));
+                in_life.map(|(_, span)| span).min_by_key(|(_, since_ns)| *since_ns)
+            }
+        }?;
         // Full-state transfers may have restored it and replaced it again.
-        let back = came_back(facts, newer, node, (since_ns, until_ns));
-        let is_back = back.is_some();
-        let (had_ns, since_ns) = back.unwrap_or((had_ns, since_ns));
-        let (older, came_ns) = first_since(facts.history, value, name, since_ns)?;
+        let back = handled.map(|(_, span)| span).filter(|span| span.0 > first.1 && span.1 < until_ns).max();
+        let (is_back, (had_ns, since_ns)) = (back.is_some(), back.unwrap_or(first));
+        let (older, came_ns) = Timeline::of(facts.history, value, name).first_since(since_ns)?;
         // A response to the node's query for the key only serves a client's read.
         let key = facts.key_name(write.key).as_bytes();
         if older.asked.as_ref().is_some_and(|asked| words(asked.as_bytes()).any(|(_, word)| word == key)) {
             return None;
         }
-        let is_last =
-            write.deletes() || never_came_between(facts.history, &write.op.value, name, (came_ns, until_ns));
+        let is_last = write.deletes() || timeline.never_came((came_ns, until_ns));
         (came_ns < until_ns && is_last).then_some(LateMessage {
             newer,
             had_ns,
@@ -177,43 +186,11 @@ impl<'h> LateMessage<'h> {
     }
 }
 
-/// When `node` last received a write again in an interval, and from when it certainly had it, ns.
-fn came_back(
-    facts: &Facts,
-    id: WriteId,
-    node: NodeId,
-    (from_ns, until_ns): (u64, u64),
-) -> Option<(u64, u64)> {
-    let (write, name) = (facts.write(id), facts.node_name(node));
-    let all = facts.history.sent.as_ref().filter(|_| !write.deletes())?;
-    let came = all.brought(&write.op.value, name).into_iter().filter_map(|sent| {
-        let came_ns = came_ns(facts.history, sent)?;
-        let answered = sent.answer.is_some();
-        let since_ns = if answered { sent.confirmed_ns()? } else { came_ns + SAME_MOMENT_NS };
-        Some((if answered { since_ns } else { came_ns }, since_ns))
-    });
-    came.filter(|(came_ns, since_ns)| *came_ns > from_ns && *since_ns < until_ns).max()
-}
-
-/// When `node` first had a write in the life in which it answered at `until_ns`, and from when on it certainly did, ns.
-fn had_since(facts: &Facts, id: WriteId, node: NodeId, until_ns: u64) -> Option<(u64, u64)> {
-    let (write, history) = (facts.write(id), facts.history);
-    let sent = history.sent.as_ref().filter(|_| !write.deletes());
-    if write.node == node {
-        let sent_on = sent.and_then(|sent| sent.first_from(&write.op.value, facts.node_name(node)));
-        let had_ns = sent_on.map_or(write.acked_ns(), |sent| sent.time.min(write.acked_ns()));
-        let kept = had_ns < until_ns && facts.same_life(node, write.op.invoked_ns, until_ns);
-        return kept.then_some((had_ns, had_ns));
-    }
-    let sent = sent?;
-    let messages = sent.brought(&write.op.value, facts.node_name(node)).into_iter();
-    let had = messages.filter(|sent| facts.same_life(node, sent.time, until_ns)).filter_map(|sent| {
-        match (sent.confirmed_ns(), &sent.answer) {
-            (Some(confirmed_ns), _) => Some((confirmed_ns, confirmed_ns)),
-            (None, Some(_)) => None,
-            // It may have been queued unread.
-            (None, None) => came_ns(history, sent).map(|came_ns| (came_ns, came_ns + SAME_MOMENT_NS)),
-        }
-    });
-    had.min_by_key(|(_, since_ns)| *since_ns)
+/// From when the node that took a write had it, ns, if it was not restarted until `until_ns`.
+fn own_since(facts: &Facts, id: WriteId, until_ns: u64) -> Option<u64> {
+    let write = facts.write(id);
+    let sent = facts.history.sent.as_ref().filter(|_| !write.deletes());
+    let sent_on = sent.and_then(|sent| sent.first_from(&write.op.value, facts.node_name(write.node)));
+    let had_ns = sent_on.map_or(write.acked_ns(), |sent| sent.time.min(write.acked_ns()));
+    (had_ns < until_ns && facts.same_life(write.node, write.op.invoked_ns, until_ns)).then_some(had_ns)
 }

@@ -9,33 +9,30 @@ use histories::history::sent::SentWrite;
 /// If a node answered a session read before receiving the session's write.
 pub fn did_not_wait(facts: &Facts, id: WriteId, read: &Observation) -> Cause {
     let (history, write, name) = (facts.history, facts.write(id), facts.node_name(read.node));
-    let all = history.all_sent().filter(|_| write.node != read.node);
-    let first = all.and_then(|all| {
-        let sent = all.of(&write.op.value).iter().filter(|sent| &*sent.to == name && !sent.lost);
-        sent.map(|sent| (all.earliest_arrival(sent), sent.asked.is_some())).min()
-    });
+    let timeline = facts.timeline(id, read.node);
+    let sent = timeline.messages.iter().filter(|sent| !sent.lost);
+    let first = sent.map(|sent| (timeline.earliest_ns(sent), sent.asked.is_some())).min();
+    let first = first.filter(|_| history.all_sent().is_some() && write.node != read.node);
     // It should return what it receives in response to its query.
     let is_late = |(came_ns, is_answer): &(u64, bool)| {
         *came_ns > if *is_answer { read.answered_ns() } else { read.asked_ns() }
     };
-    let Some((came_ns, _)) = first.filter(is_late) else { return Cause::none() };
-    Cause::when(true, || {
+    Cause::of(first.filter(is_late), |(came_ns, _)| {
         let when = match came_ns.checked_sub(read.answered_ns()) {
             Some(late_ns) => format!("{} after it had answered", duration(late_ns)),
             None => format!("{} after it was asked", duration(came_ns - read.asked_ns())),
         };
         format!("{name} did not wait for the session's write {}, which came to it {when}.", written(write.op))
     })
-    .and(asked_nobody(history, read.op))
+    .and_then(|| asked_nobody(history, read.op))
 }
 
 /// If the node that answered `read` had acknowledged or confirmed a write before it was asked.
 pub fn had_newer(facts: &Facts, id: WriteId, read: &Observation) -> Cause {
-    let (history, write, name) = (facts.history, facts.write(id), facts.node_name(read.node));
-    let sent = history.sent.iter().flat_map(|all| all.brought(&write.op.value, name));
+    let (write, name) = (facts.write(id), facts.node_name(read.node));
     let had_ns = match write.node == read.node {
         true => Some(write.acked_ns()),
-        false => sent.filter_map(SentWrite::confirmed_ns).min(),
+        false => facts.timeline(id, read.node).brought.into_iter().filter_map(SentWrite::confirmed_ns).min(),
     };
     let had_ns = had_ns.filter(|had_ns| {
         *had_ns < read.asked_ns() && facts.same_life(read.node, write.op.invoked_ns, read.answered_ns())

@@ -1,11 +1,11 @@
 //! Writes that a node acknowledged but never applied, or overwrote with older ones.
 
-use crate::causes::sent::{brought_by, last_arrived, may_have_come};
 use crate::causes::shown::{ShownState, last_held, new_version};
+use crate::causes::timeline::Timeline;
 use crate::causes::{Cause, Mistake};
 use crate::facts::choices::Rule;
 use crate::facts::{Facts, KeyId, NodeId, Observation, Witness, Write, WriteId};
-use crate::findings::text::{at, duration};
+use crate::findings::text::{at, duration, written};
 use histories::history::Held;
 use histories::history::hash::FastMap;
 
@@ -43,7 +43,7 @@ pub fn replaces_newer(facts: &Facts, node: NodeId, key: KeyId) -> Cause {
         let [older] = facts.writers(&held.value) else { return None };
         let is_older = facts.write(*older).stamp.zip(write.stamp).is_some_and(|(old, new)| old.ts < new.ts);
         let same_life = facts.in_final_life(node, write.op.invoked_ns);
-        let came = brought_by(facts.history, &held.value, name, (write.op.invoked_ns, u64::MAX));
+        let came = Timeline::of(facts.history, &held.value, name).brought_by(write.op.invoked_ns);
         // A message received during a newer write can have replaced it only if the node applies its own writes.
         let came = came.filter(|came| came.time > write.acked_ns() || takes_own && !write.deletes())?;
         (is_older && same_life).then_some((&held.value, came))
@@ -99,7 +99,9 @@ fn was_sent_older(facts: &Facts, write: &Write, name: &str) -> bool {
     let older = facts.writes.iter().filter(|other| other.key == write.key && other.stamp < write.stamp);
     let mut older = older.filter(|other| other.stamp.is_some() && !other.deletes());
     older.any(|other| {
-        last_arrived(facts.history, &other.op.value, name).is_some_and(|sent| sent.time > write.acked_ns())
+        Timeline::of(facts.history, &other.op.value, name)
+            .last_arrived()
+            .is_some_and(|sent| sent.time > write.acked_ns())
     })
 }
 
@@ -112,7 +114,7 @@ pub fn shows_own_late(facts: &Facts, node: NodeId) -> Cause {
     // The older value may have replaced the write, and another node restored it.
     let was_sent_again = |older: &Observation, write: &Write| {
         let meanwhile = (write.op.invoked_ns, older.answered_ns());
-        may_have_come(facts.history, older.value, facts.node_name(node), meanwhile)
+        Timeline::of(facts.history, older.value, facts.node_name(node)).may_have_come(meanwhile)
     };
     // How long after each of its own writes it was first asked, and whether it showed it only later.
     let (mut late, mut at_once) = (Vec::new(), Vec::new());
@@ -149,6 +151,15 @@ pub fn shows_own_late(facts: &Facts, node: NodeId) -> Cause {
     }).shows(Mistake::NotStored)
 }
 
+/// If [`never_taken`].
+pub fn not_stored(facts: &Facts, id: WriteId, node: NodeId) -> Cause {
+    Cause::when(never_taken(facts, id, node), || {
+        let (name, what) = (facts.node_name(node), written(facts.write(id).op));
+        format!("{name} acknowledged {what}, but never showed that write.")
+    })
+    .shows(Mistake::NotStored)
+}
+
 /// Whether a read proves that `node` never applied a write that it acknowledged: the next read lacked it, and nothing
 /// received in between can have replaced it.
 pub fn never_taken(facts: &Facts, id: WriteId, node: NodeId) -> bool {
@@ -164,7 +175,7 @@ pub fn never_taken(facts: &Facts, id: WriteId, node: NodeId) -> bool {
             let span = (write.op.invoked_ns, read.answered_ns());
             let replaced = match read.is_nil() {
                 true => facts.deletes.may_explain(write.key, read.answered_ns()),
-                false => may_have_come(facts.history, read.value, facts.node_name(node), span),
+                false => Timeline::of(facts.history, read.value, facts.node_name(node)).may_have_come(span),
             };
             !replaced && !ShownState::of(facts, Witness::Write(id)).is_shown_by(facts, read)
         })

@@ -1,7 +1,8 @@
 //! Why a node did not catch up: what it lacks was not sent again, or it refuses what is sent.
 
 use crate::causes::Cause;
-use crate::causes::sent::{lost_in, was_received};
+use crate::causes::sent::lost_in;
+use crate::causes::timeline::{Timeline, was_received};
 use crate::findings::gone::shows;
 use crate::findings::text::{at, written};
 use histories::history::sent::{MAX_REPEATS, MIN_RECOGNISED, SentWrite};
@@ -45,8 +46,8 @@ pub fn refuses_all(history: &History, node: &str) -> Cause {
 /// If `write` was refused or lost when it was sent to `node` after its last restart, or was not sent.
 pub fn sent_since_restart(history: &History, write: &Op, node: &str) -> Cause {
     let Some((since_ns, after)) = last_restart(history, node) else { return Cause::none() };
-    let all = history.sent.as_ref().map_or(&[][..], |all| all.of(&write.value));
-    let again = all.iter().filter(|sent| &*sent.to == node && sent.time > since_ns);
+    let again =
+        Timeline::of(history, &write.value, node).messages.into_iter().filter(|sent| sent.time > since_ns);
     let again = again.max_by_key(|sent| (was_received(sent), !sent.lost));
     Cause::of(again.filter(|sent| !was_received(sent)), |sent| {
         let then = match &sent.answer {
@@ -64,7 +65,7 @@ pub fn not_sent_since_restart(history: &History, write: &Op, node: &str) -> Caus
     let Some(all) = history.all_sent() else { return Cause::none() };
     let to_node = |sent: &SentWrite| &*sent.to == node;
     let came_before = |sent: &&SentWrite| sent.time.max(all.arrival(sent).unwrap_or(0)) < since_ns;
-    let came: Vec<&SentWrite> = all.of(&write.value).iter().filter(|sent| to_node(sent)).collect();
+    let came = Timeline::of(history, &write.value, node).messages;
     // Later ones may not have been recorded.
     let is_known =
         came.len() < MAX_REPEATS && came.iter().all(came_before) && all.count(to_node) >= MIN_RECOGNISED;

@@ -8,7 +8,7 @@
 
 use crate::causes::clock::no_clock_advances;
 use crate::causes::relabelled::relabelled;
-use crate::causes::sent::{SAME_MOMENT_NS, came_ns};
+use crate::causes::timeline::was_received;
 use crate::causes::{Cause, Mistake};
 use crate::facts::choices::{Choice, Choices, HandledWrite, NodeChoices, Rule};
 use crate::facts::{Facts, KeyId, NodeId, WriteId};
@@ -104,15 +104,14 @@ fn taken_over_links(
             let sent_ns = all.first_from(value, name).map_or(u64::MAX, |sent| sent.time);
             add(true, write.op.invoked_ns, write.acked_ns().min(sent_ns));
         }
-        let came = || {
-            let messages = all.of(value).iter().filter(|sent| &*sent.to == name);
-            messages.filter(|sent| !sent.lost && !sent.is_refused())
-        };
-        let brought = if write.node == node { Vec::new() } else { all.brought(value, name) };
+        let timeline = facts.timeline(id, node);
+        let came = || timeline.messages.iter().copied().filter(|sent| was_received(sent));
         let read_ns = |sent: &SentWrite| {
-            let came_ns = came_ns(facts.history, sent).filter(|_| !answers);
-            let until_ns = sent.confirmed_ns().or(came_ns.map(|came_ns| came_ns + SAME_MOMENT_NS));
-            until_ns.filter(|_| brought.iter().any(|known| std::ptr::eq(*known, sent)))
+            let is_brought =
+                write.node != node && timeline.brought.iter().any(|known| std::ptr::eq(*known, sent));
+            let (_, until_ns) =
+                timeline.handled(sent).filter(|_| is_brought && sent.answer.is_some() == answers)?;
+            Some(until_ns)
         };
         for sent in came() {
             if let Some(until_ns) = read_ns(sent) {

@@ -1,14 +1,12 @@
 //! Evidence from the links: which messages carried a write, to whom, when, and how they were answered.
 
 use crate::causes::Cause;
+use crate::causes::timeline::{Timeline, carrying, faults_on, losing_fault, was_received};
 use crate::facts::silence::answered_alone;
 use crate::findings::text::{at, brief, list, times, written};
 use histories::history::hash::FastSet;
 use histories::history::sent::{ANSWERED_WITHIN_NS, MAX_REPEATS, MIN_RECOGNISED, SentWrite, words};
-use histories::history::{Fault, History, Impact, Op, SentWrites, Value};
-
-/// Messages sent within this time are reported as simultaneous, ns.
-pub const SAME_MOMENT_NS: u64 = 100_000_000;
+use histories::history::{Fault, History, Impact, Op, Value};
 
 /// What kept `value` from `node`: it was not sent, or lost, or refused. A message that arrived explains nothing. `name`: the
 /// value's name in the text.
@@ -25,7 +23,7 @@ fn way_to(history: &History, value: &Value, node: &str, name: &str, until_ns: u6
     let all = history.sent.as_ref()?;
     // Messages after the final snapshot are irrelevant.
     let shown = history.ops.iter().rfind(|op| op.snapshot().is_some() && op.node.as_deref() == Some(node));
-    let mut sent = replicated(history, value, node).unwrap_or_else(|| all.brought(value, node));
+    let mut sent = replicated(history, value, node);
     sent.retain(|sent| sent.time < shown.map_or(until_ns, |shown| shown.end_ns().min(until_ns)));
     let (Some(first), Some(last)) = (sent.first(), sent.last()) else {
         let is_given = |op: &Op| op.node.as_deref() == Some(node) && op.value == *value && op.writes();
@@ -71,7 +69,7 @@ fn way_to(history: &History, value: &Value, node: &str, name: &str, until_ns: u6
     if sent.iter().all(|sent| sent.lost) {
         let fault = lost_in(history, first);
         return Some(match sent.len() {
-            _ if !all.is_complete => {
+            _ if history.all_sent().is_none() => {
                 format!("{from} sent {name} to {node} at {when}, and that message was lost{fault}.")
             }
             1 => format!("{from} sent {name} to {node} only once, and that message was lost{fault}."),
@@ -91,26 +89,24 @@ fn way_to(history: &History, value: &Value, node: &str, name: &str, until_ns: u6
     // A partition buffers a connection's data and may deliver it later.
     let is_late = |fault: &&Fault| all.arrival(arrived).is_some() && fault.does(&[Impact::CutsLink]);
     let fault = losing_fault(history, arrived).filter(|fault| !is_late(fault))?;
-    let was_last = all.is_complete && fault.ended_ns.is_some_and(|ended_ns| last.time < ended_ns);
+    let was_last =
+        history.all_sent().is_some() && fault.ended_ns.is_some_and(|ended_ns| last.time < ended_ns);
     let then = if was_last { ", and nobody sent it there again after that" } else { "" };
     Some(format!("{head}{}{then}.", during(Some(fault))))
 }
 
-/// The requests carrying an acknowledged log message that `node` answered since the client's successful attempt, if any.
-/// They are not responses to `node`, even if it forwarded the message; an earlier attempt may have been discarded.
-fn replicated<'h>(history: &'h History, value: &Value, node: &str) -> Option<Vec<&'h SentWrite>> {
-    let acked = history.ops.iter().find(|op| &*op.f == "publish" && op.is_ok() && op.value == *value)?;
-    let all = history.sent.as_ref()?;
-    let brought = all.brought(value, node);
-    let is_request = |sent: &SentWrite| &*sent.to == node && sent.answer.is_some() && !sent.is_misdirected();
-    let sent = all.of(value).iter().filter(|sent| is_request(sent) || brought.contains(sent));
-    let sent: Vec<&SentWrite> = sent.filter(|sent| sent.time >= acked.invoked_ns).collect();
-    sent.iter().any(|sent| is_request(sent)).then_some(sent)
-}
-
-/// Whether a message was neither lost nor refused, as far as known.
-pub fn was_received(sent: &SentWrite) -> bool {
-    !sent.lost && !sent.is_refused()
+/// The messages that may have brought `value` to `node`. For an acknowledged log message, if `node` answered any requests
+/// with it, those since the client's successful attempt: an earlier attempt may have been discarded. Requests are not
+/// responses to `node`, even if it forwarded the message.
+fn replicated<'h>(history: &'h History, value: &Value, node: &str) -> Vec<&'h SentWrite> {
+    let Timeline { mut messages, brought, .. } = Timeline::of(history, value, node);
+    let acked = history.ops.iter().find(|op| &*op.f == "publish" && op.is_ok() && op.value == *value);
+    let is_request = |sent: &&SentWrite| sent.answer.is_some() && !sent.is_misdirected();
+    messages.retain(|sent| {
+        acked.is_some_and(|acked| sent.time >= acked.invoked_ns)
+            && (is_request(sent) || brought.contains(sent))
+    });
+    if messages.iter().any(is_request) { messages } else { brought }
 }
 
 /// If `node` was never sent a client write while another node was sent many, including `value`, and `node` received too few
@@ -138,7 +134,7 @@ fn not_reached(history: &History, op: &Op, others: &[&str]) -> Option<String> {
     const TRIED_NS: u64 = 1_000_000_000;
     let from = op.node.as_deref()?;
     // It may only have forwarded it to the node that was to send it to the others.
-    let sent = history.sent.as_ref().map_or(&[][..], |all| all.of(&op.value));
+    let sent = carrying(history, &op.value);
     if sent.iter().any(|sent| &*sent.from != from) {
         return None;
     }
@@ -162,7 +158,7 @@ pub fn sent_to_few(history: &History, value: &Value, node: &str) -> Cause {
     let name = brief(value);
     let others = || history.contract.nodes.iter().filter(|other| *other != node);
     let never_sent = |other: &&String| history.never_sent(value, other);
-    let all = history.sent.as_ref().map_or(&[][..], |all| all.of(value));
+    let all = carrying(history, value);
     if others().count() > 1 && others().all(|other| never_sent(&other)) {
         let given = history.ops.iter().find(|op| op.value == *value && op.node.as_deref() == Some(node));
         let others: Vec<&str> = others().map(String::as_str).collect();
@@ -187,11 +183,10 @@ pub fn sent_less<'v>(
     node: &str,
     others: impl Iterator<Item = &'v Value>,
 ) -> Cause {
-    let Some(all) = history.sent.as_ref().filter(|all| all.is_complete) else { return Cause::none() };
-    let most = |value: &Value| most_from_one(all.of(value).iter().filter(|sent| &*sent.to == node));
+    let most = |value: &Value| most_from_one(Timeline::of(history, value, node).messages);
     let mut usual: Vec<usize> = others.map(|other| most(other).map_or(0, |(times, _)| times)).collect();
     usual.sort_unstable();
-    let is_known = usual.len() >= MIN_RECOGNISED;
+    let is_known = history.all_sent().is_some() && usual.len() >= MIN_RECOGNISED;
     let usual = usual.get(usual.len() / 10).copied().unwrap_or_default();
     Cause::of(most(value).filter(|(times, _)| is_known && *times < usual), |(times, last)| {
         let how_often = if times == 1 { "once".to_owned() } else { format!("{times} times, the last") };
@@ -296,7 +291,7 @@ pub fn asked_nobody(history: &History, read: &Op) -> Cause {
 /// If a node returned another node's response to its query for the key during `read`.
 pub fn returned_answer(history: &History, read: &Op) -> Cause {
     let Some((node, key)) = read.node.as_deref().zip(read.key.as_deref()) else { return Cause::none() };
-    let all = history.sent.as_ref().map_or(&[][..], |all| all.of(&read.value));
+    let all = carrying(history, &read.value);
     let names_key = |asked: &&str| words(asked.as_bytes()).any(|(_, word)| word == key.as_bytes());
     let is_meanwhile =
         |sent: &&SentWrite| &*sent.to == node && (read.invoked_ns..=read.end_ns()).contains(&sent.time);
@@ -336,7 +331,7 @@ pub fn sent_alike<'h>(history: &'h History, writes: [&Op; 2]) -> Option<[&'h Sen
 pub fn sent_during(history: &History, read: &Op, write: &Op) -> Cause {
     let Some(node) = read.node.as_deref() else { return Cause::none() };
     // Responses count too: they carry the value that the node should have returned.
-    let sent = history.sent.as_ref().map_or(&[][..], |all| all.of(&write.value)).iter();
+    let sent = carrying(history, &write.value).iter();
     // A fault may have let it arrive after the answer.
     let is_in_time = |sent: &&SentWrite| {
         &*sent.to == node
@@ -353,96 +348,6 @@ pub fn sent_during(history: &History, read: &Op, write: &Op) -> Cause {
     })
 }
 
-/// Whether a message may have brought `value` to `node` in an interval, ns.
-pub fn may_have_come(history: &History, value: &Value, node: &str, (from_ns, to_ns): (u64, u64)) -> bool {
-    let Some(all) = &history.sent else { return false };
-    let is_meanwhile = |sent: &SentWrite| !sent.lost && (from_ns..=to_ns).contains(&sent.time);
-    // Full-state exchanges repeat more often than is recorded.
-    all.brought(value, node).into_iter().any(is_meanwhile) || recorded_until(all, value, node) < to_ns
-}
-
-/// The first message with `value` that `node` received after `since_ns`, and its arrival time, ns.
-pub fn first_since<'h>(
-    history: &'h History,
-    value: &Value,
-    node: &str,
-    since_ns: u64,
-) -> Option<(&'h SentWrite, u64)> {
-    let all = history.all_sent()?;
-    let to_node = all.of(value).iter().filter(|sent| &*sent.to == node);
-    let came = to_node.filter_map(|sent| Some((sent, came_ns(history, sent)?)));
-    let first = came.filter(|(_, came_ns)| *came_ns > since_ns).min_by_key(|(_, came_ns)| *came_ns)?;
-    // Another node may have sent it before, in a message that was not recorded.
-    (first.0.time <= recorded_until(all, value, node)).then_some(first)
-}
-
-/// Whether `node` certainly did not receive `value` in an interval, ns.
-pub fn never_came_between(
-    history: &History,
-    value: &Value,
-    node: &str,
-    (from_ns, to_ns): (u64, u64),
-) -> bool {
-    let Some(all) = history.all_sent() else { return false };
-    let came = |sent: &SentWrite| {
-        let came_ns = all.earliest_arrival(sent);
-        &*sent.to == node
-            && was_received(sent)
-            && !all.never_arrived(sent)
-            && (from_ns..=to_ns).contains(&came_ns)
-    };
-    to_ns <= recorded_until(all, value, node) && !all.of(value).iter().any(came)
-}
-
-/// Arrival time, ns, unless the message was lost or refused, or a fault may have blocked it.
-pub fn came_ns(history: &History, sent: &SentWrite) -> Option<u64> {
-    let arrival = history.sent.as_ref()?.arrival(sent);
-    let is_certain = || sent.answer.is_some() || losing_fault(history, sent).is_none();
-    let came_ns = arrival.or_else(|| is_certain().then_some(sent.time));
-    came_ns.filter(|_| !sent.lost && !sent.may_be_refused())
-}
-
-/// Until when every message with `value` to `node` is recorded, ns.
-fn recorded_until(all: &SentWrites, value: &Value, node: &str) -> u64 {
-    let sent = || all.of(value).iter().filter(|sent| &*sent.to == node);
-    let last = |from: &str| sent().filter(|sent| &*sent.from == from).nth(MAX_REPEATS - 1);
-    sent().filter_map(|sent| last(&sent.from)).map(|last| last.time).min().unwrap_or(u64::MAX)
-}
-
-/// The message that brought `value` to `node` in an interval, ns, if there is only one candidate, or several sent almost
-/// simultaneously by one node. The interval ends when `node` forwards the value.
-pub fn brought_by<'h>(
-    history: &'h History,
-    value: &Value,
-    node: &str,
-    (from_ns, to_ns): (u64, u64),
-) -> Option<&'h SentWrite> {
-    let all = history.sent.as_ref().filter(|_| lists_all(history, value, node))?;
-    let to_ns = all.passed_on(value, node, from_ns).map_or(to_ns, |sent| sent.time.min(to_ns));
-    // During a partition it may arrive long after it was sent.
-    let arrives = |sent: &&SentWrite| {
-        let arrived_ns = all.earliest_arrival(sent);
-        was_received(sent) && (from_ns..=to_ns).contains(&arrived_ns)
-    };
-    let mut came = all.brought(value, node).into_iter().filter(arrives);
-    let first = came.next()?;
-    let is_same =
-        |other: &SentWrite| other.from == first.from && other.time.abs_diff(first.time) < SAME_MOMENT_NS;
-    came.all(is_same).then_some(first)
-}
-
-/// The last recorded message that certainly brought `value` to `node`: it was answered, or no fault can have kept it away.
-pub fn last_arrived<'h>(history: &'h History, value: &Value, node: &str) -> Option<&'h SentWrite> {
-    let mut sent = history.sent.as_ref()?.brought(value, node);
-    sent.retain(|sent| !sent.lost && !sent.may_be_refused());
-    sent.into_iter().rfind(|sent| sent.answer.is_some() || losing_fault(history, sent).is_none())
-}
-
-/// Whether every message that brought `value` to `node` is recorded.
-pub fn lists_all(history: &History, value: &Value, node: &str) -> bool {
-    history.all_sent().is_some_and(|all| all.brought(value, node).len() < MAX_REPEATS)
-}
-
 /// If one node sent `node` a message repeatedly, and hardly any of `others` (delivered once) as often.
 pub fn sent_again<'v>(
     history: &History,
@@ -450,8 +355,7 @@ pub fn sent_again<'v>(
     node: &str,
     others: impl Iterator<Item = &'v Value>,
 ) -> Cause {
-    let Some(all) = &history.sent else { return Cause::none() };
-    let most = |value: &Value| most_from_one(all.brought(value, node).into_iter());
+    let most = |value: &Value| most_from_one(Timeline::of(history, value, node).brought);
     let again = most(value).filter(|(times, _)| {
         *times > 1 && {
             let others: Vec<usize> = others.filter_map(most).map(|(times, _)| times).collect();
@@ -465,14 +369,11 @@ pub fn sent_again<'v>(
 }
 
 /// The largest number of these messages from one sender, and the last of them. Excludes lost ones.
-fn most_from_one<'h>(
-    messages: impl Iterator<Item = &'h SentWrite> + Clone,
-) -> Option<(usize, &'h SentWrite)> {
-    let came = messages.filter(|sent| !sent.lost);
-    let times = |from: &str| came.clone().filter(|sent| &*sent.from == from).count();
-    came.clone()
-        .map(|sent| (times(&sent.from), sent))
-        .max_by_key(|(times, sent)| (*times, &sent.from, sent.time))
+fn most_from_one(mut messages: Vec<&SentWrite>) -> Option<(usize, &SentWrite)> {
+    messages.retain(|sent| !sent.lost);
+    let times = |from: &str| messages.iter().filter(|sent| &*sent.from == from).count();
+    let counted = messages.iter().map(|sent| (times(&sent.from), *sent));
+    counted.max_by_key(|(times, sent)| (*times, &sent.from, sent.time))
 }
 
 /// `, during "partition A | B C 1.7–6.7 s"`: the fault that has lost a message, or nothing.
@@ -489,19 +390,4 @@ pub fn held_up(history: &History, sent: &SentWrite) -> String {
 
 fn during(fault: Option<&Fault>) -> String {
     fault.map(|fault| format!(", during \"{}\"", fault.describe())).unwrap_or_default()
-}
-
-/// The fault that dropped a message, or may have if it is not a datagram. Delays and pauses drop nothing.
-fn losing_fault<'h>(history: &'h History, sent: &SentWrite) -> Option<&'h Fault> {
-    faults_on(history, sent).find(|fault| match fault.impact() {
-        Some(Impact::CutsLink) => true,
-        // A queue may be full.
-        Some(Impact::LosesDatagrams | Impact::LimitsRate) => sent.lost,
-        Some(Impact::ResetsConnections | Impact::EndsProcess) => !sent.lost,
-        _ => false,
-    })
-}
-
-fn faults_on<'h>(history: &'h History, sent: &SentWrite) -> impl Iterator<Item = &'h Fault> {
-    history.faults_on_the_way(&sent.from, &sent.to, sent.time, sent.time).into_iter()
 }

@@ -1,9 +1,15 @@
 //! What a node showed of a key, compared with a write.
 
-use super::sent::last_arrived;
+use super::timeline::Timeline;
 use crate::facts::stamp::Stamp;
 use crate::facts::{Facts, KeyId, NodeId, Observation, ObservationId, Witness, Write, WriteId};
 use crate::findings::text::written;
+
+impl<'h> Facts<'h> {
+    pub fn timeline(&self, write: WriteId, node: NodeId) -> Timeline<'h, '_> {
+        Timeline::of(self.history, &self.write(write).op.value, self.node_name(node))
+    }
+}
 
 /// `, under a new version (ts 9)`: if a value is shown with another version than it was written with.
 pub fn new_version(facts: &Facts, shown: &Observation) -> Option<String> {
@@ -117,6 +123,6 @@ pub fn had(facts: &Facts, write: WriteId, node: NodeId) -> bool {
 
 /// Whether `node` provably got a write.
 pub fn got(facts: &Facts, node: NodeId, id: WriteId) -> bool {
-    let arrived = last_arrived(facts.history, &facts.write(id).op.value, facts.node_name(node));
+    let arrived = facts.timeline(id, node).last_arrived();
     had(facts, id, node) || arrived.is_some_and(|sent| facts.in_final_life(node, sent.time))
 }

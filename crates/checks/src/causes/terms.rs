@@ -1,6 +1,7 @@
 //! Causes inferred from reported terms: a node must ignore leaders of earlier terms.
 
 use crate::causes::Cause;
+use crate::causes::timeline::Timeline;
 use crate::facts::reach::answers::leads;
 use crate::facts::{Facts, NodeId, Observation, Write};
 use crate::findings::text::{at, written};
@@ -112,7 +113,7 @@ pub fn in_a_later_term(facts: &Facts, write: &Write, node: NodeId) -> Cause {
     let before =
         own().filter(|(op, ..)| op.end_ns() < ahead.invoked_ns).map(|(op, ..): (&Op, _, _)| op.invoked_ns);
     let before_ns = before.max().unwrap_or(ahead_ns);
-    let sent = history.sent.as_ref().map_or_else(Vec::new, |all| all.brought(&write.op.value, name));
+    let sent = Timeline::of(history, &write.op.value, name).brought;
     let may_be_ignored = |sent: &&SentWrite| match sent.confirmed_ns() {
         Some(confirmed_ns) => confirmed_ns > before_ns,
         None => sent.time > ahead_ns,

@@ -6,10 +6,9 @@
 //! of other nodes for every key without a tie. It decided nothing if the winner was never sent to it.
 
 use crate::causes::clock::no_clock_advances;
-use crate::causes::explain::why_missing;
+use crate::causes::missing::why_missing;
 use crate::causes::relabelled::relabelled;
 use crate::causes::rules::{BY_ORDER, ignores_origins};
-use crate::causes::sent::last_arrived;
 use crate::causes::shown::{got, had, last_held};
 use crate::causes::{Cause, Mistake};
 use crate::facts::finals::Finals;
@@ -26,7 +25,7 @@ pub fn keeps_loser(facts: &Facts, winner: WriteId, node: NodeId) -> Cause {
     let name = facts.node_name(node);
     let tie = format!("Two writes of {} have equal timestamps", facts.key_name(facts.write(winner).key));
     let came = || {
-        let arrived = last_arrived(facts.history, &facts.write(winner).op.value, name);
+        let arrived = facts.timeline(winner, node).last_arrived();
         arrived.is_some_and(|sent| facts.disk || facts.in_final_life(node, sent.time))
     };
     Cause::when(had(facts, winner, node) || came(), || match facts.smaller_wins() {
@@ -45,7 +44,7 @@ pub fn holds_tied(facts: &Facts, winner: WriteId, node: NodeId) -> Cause {
     let stamps = write.stamp.zip(last_held(facts, node, write.key).and_then(|held| held.stamp));
     let is_tie = stamps.is_some_and(|(own, held)| own.ts == held.ts && own != held)
         && relabelled(facts).next().is_none();
-    if is_tie { keeps_loser(facts, winner, node) } else { Cause::none() }
+    Cause::given(is_tie, || keeps_loser(facts, winner, node))
 }
 
 /// The writes that two nodes hold, if the winner is undetermined.

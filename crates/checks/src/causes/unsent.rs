@@ -1,10 +1,11 @@
 //! The cause of an element that a node behind the router lacks in the end: no message brought it there.
 
 use super::Cause;
+use super::timeline::Timeline;
 use crate::Violation;
 use crate::findings::text::at;
 use histories::history::hash::FastSet;
-use histories::history::sent::{MAX_REPEATS, SentWrite, words};
+use histories::history::sent::words;
 use histories::history::{History, Value};
 
 /// Holds if a node other than the one that took an element lacks it in the end, all messages were searched, and those with the
@@ -16,18 +17,16 @@ pub fn explain(history: &History, violation: &Violation) -> Cause {
     else {
         return Cause::none();
     };
-    let sent: Vec<&SentWrite> = all.of(element).iter().filter(|sent| &*sent.to == node).collect();
+    let timeline = Timeline::of(history, element, node);
+    let sent = &timeline.messages;
     let Some(last) = sent.last() else {
         let others = all.count(|sent| &*sent.to == node);
         return Cause::when(history.never_sent(element, node), || {
             format!("No node ever sent {element} to {node}, which was sent {others} other values.")
         });
     };
-    // Beyond so many, messages on one link are not recorded.
-    let are_all =
-        sent.iter().all(|one| sent.iter().filter(|other| other.from == one.from).count() < MAX_REPEATS);
     let are_lost = sent.iter().all(|sent| sent.lost || all.never_arrived(sent));
-    Cause::when(are_all && are_lost, || {
+    Cause::when(are_lost && timeline.recorded_until() == u64::MAX, || {
         let (from, when) = (&last.from, at(last.time));
         let what = match sent.len() {
             1 => format!("The only message with {element} to {node}, from {from} at {when}, was lost"),

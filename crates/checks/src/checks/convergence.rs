@@ -18,7 +18,7 @@ use std::collections::BTreeMap;
 
 use crate::causes::Cause;
 use crate::causes::clock::{no_clock_advances, why_versions_equal};
-use crate::causes::explain::why_missing;
+use crate::causes::missing::why_missing;
 use crate::causes::overtaken::kept_different;
 use crate::causes::relabelled::sent_anew;
 use crate::causes::replaced::replaces_newer;

@@ -18,7 +18,7 @@
 //! its first crash later has one that nobody wrote in the place of an acknowledged write.
 
 use crate::causes::Cause;
-use crate::causes::explain::{acknowledged_alone, why_missing};
+use crate::causes::missing::{acknowledged_alone, why_missing};
 use crate::checks::lww;
 use crate::checks::quorum::anomaly::{Description, LostWrite};
 use crate::checks::quorum::lost::{Fate, UnclearWrites, fate};

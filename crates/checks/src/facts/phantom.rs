@@ -4,7 +4,7 @@
 //! unknown outcome count as written; writes that certainly failed or were invoked later do not.
 
 use crate::causes::Cause;
-use crate::causes::sent::never_came_between;
+use crate::causes::timeline::Timeline;
 use crate::facts::{Facts, KeyId, NodeId, Observation, ObservationId, Witness, Write, WriteId, difference};
 use crate::findings::text::{at, written};
 use histories::history::hash::{FastMap, FastSet};
@@ -143,7 +143,7 @@ fn gives_default(facts: &Facts, node: NodeId, value: &Value) -> bool {
         write.op.invoked_ns > until_ns
             || is_seen
                 && write.node != node
-                && never_came_between(history, &write.op.value, name, (0, until_ns))
+                && Timeline::of(history, &write.op.value, name).never_came((0, until_ns))
     };
     let own = || facts.observations.iter().filter(|shown| shown.node == node);
     own().all(|shown| !shown.is_nil())

@@ -8,7 +8,7 @@
 
 use crate::Violation;
 use crate::causes::clock::why_timestamp_too_low;
-use crate::causes::explain::why_less;
+use crate::causes::older::why_less;
 use crate::facts::floor::ProvenVersions;
 use crate::facts::{Facts, KeyId, NodeId, SessionStep, Witness, WriteId};
 use crate::findings::{Finding, Findings};

@@ -9,8 +9,9 @@ use super::unreplicated;
 use crate::causes::Cause;
 use crate::causes::elected::lacked_it;
 use crate::causes::resent::refuses_all;
-use crate::causes::sent::{acknowledged_alone, last_arrived, lists_all, sent_before, sent_to};
+use crate::causes::sent::{acknowledged_alone, sent_before, sent_to};
 use crate::causes::terms::reported;
+use crate::causes::timeline::Timeline;
 use crate::facts::reach::answers::leads;
 use crate::findings::text::{at, brief, duration, ended, list};
 use histories::history::hash::FastSet;
@@ -371,7 +372,8 @@ fn why_lacking(facts: &Logs, topic: &Topic, value: &Value, node: &str) -> Cause 
 
 /// If `node` was sent a message, but not again after it was restarted.
 fn emptied_since(facts: &Logs, topic: &Topic, value: &Value, node: &str) -> Cause {
-    let sent = last_arrived(facts.history, value, node).filter(|_| lists_all(facts.history, value, node));
+    let timeline = Timeline::of(facts.history, value, node);
+    let sent = timeline.last_arrived().filter(|_| timeline.lists_all());
     let lives = facts.history.lives.get(node).map_or(&[][..], |lives| lives);
     let restart = sent.and_then(|sent| lives.iter().find(|life| life.started_ns > sent.time));
     // A node that showed its log without the message before the restart had not taken it.

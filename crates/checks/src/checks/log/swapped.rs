@@ -2,7 +2,7 @@
 
 use super::facts::{Logs, Topic};
 use crate::causes::Cause;
-use crate::causes::sent::was_received;
+use crate::causes::timeline::was_received;
 use histories::history::hash::FastSet;
 use histories::history::sent::{SentWrite, words};
 use histories::history::{Op, Value};

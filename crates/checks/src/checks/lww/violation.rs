@@ -5,7 +5,8 @@ use crate::causes::Cause;
 use crate::causes::clock::{
     clock_lost_in, clock_went_back, foreign_origin, why_timestamp_too_low, why_versions_equal,
 };
-use crate::causes::explain::{why_less, why_missing};
+use crate::causes::missing::why_missing;
+use crate::causes::older::why_less;
 use crate::causes::relabelled::sent_anew;
 use crate::causes::replaced::replaces_newer;
 use crate::causes::rules::why_kept;

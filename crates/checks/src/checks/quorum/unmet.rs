@@ -11,7 +11,7 @@
 
 use super::anomaly::{Description, LostWrite, QuorumViolation};
 use crate::causes::Cause;
-use crate::causes::explain::{acknowledged_alone, why_given_up};
+use crate::causes::missing::{acknowledged_alone, why_given_up};
 use crate::facts::quorums::DeclaredQuorums;
 use crate::facts::reach::Reach;
 use crate::facts::{Facts, ObservationId, Witness};

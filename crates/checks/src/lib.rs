@@ -29,6 +29,7 @@ pub mod premise;
 mod premises;
 mod promises;
 mod run;
+mod sequences;
 mod setup;
 pub mod start;
 mod stops;

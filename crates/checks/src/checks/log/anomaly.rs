@@ -1,46 +1,54 @@
 //! What the `log` check can find.
 
-use histories::history::Value;
+use super::facts::Topic;
+use crate::sequences::Event;
+use histories::history::{Delivery, Op, Value};
 
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct LogViolation {
-    pub topic: usize,
-    pub anomaly: LogAnomaly,
+pub struct LogViolation<'h> {
+    pub topic: &'h Topic<'h>,
+    pub anomaly: LogAnomaly<'h>,
 }
 
-/// What is wrong. Numbers are event indices; `log` is the final answer that defines the log.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub enum LogAnomaly {
+/// A message in an answer, or in a delivery to a subscriber.
+#[derive(Clone, Copy)]
+pub struct Seen<'h> {
+    pub value: &'h Value,
+    pub event: Event<'h>,
+}
+
+impl Seen<'_> {
+    pub fn is_delivery(self) -> bool {
+        self.event.op().is_none()
+    }
+}
+
+/// What is wrong. "The log" is [`Topic::reference`]; a "sequence" is one answer, or the deliveries to one subscriber.
+#[derive(Clone, Copy)]
+pub enum LogAnomaly<'h> {
     /// No final log has this acknowledged `publish`.
-    Lost { op: u64, log: u64 },
+    Lost { op: &'h Op, log: &'h Op },
     /// This `publish` was acknowledged before another node can have confirmed it.
-    Unreplicated { op: u64 },
-    /// An answer contains the message twice.
-    Duplicated { value: Value, op: u64 },
-    /// An answer or delivery contains a message that nobody can have published by then.
-    FromNowhere { value: Value, event: u64 },
-    /// An answer or delivery contains a message that is not in the log.
-    Vanished { value: Value, event: u64, log: u64 },
-    /// The answer has the messages in this order, the log in the opposite one.
-    Reordered { pair: [Value; 2], op: u64, log: u64 },
-    /// The answer has these two messages, but not one that the log has between them.
-    Gap { pair: [Value; 2], missing: Value, op: u64, log: u64 },
+    Unreplicated(&'h Op),
+    /// A sequence has the message twice.
+    Twice([Seen<'h>; 2]),
+    /// Nobody can have published the message by then.
+    FromNowhere(Seen<'h>),
+    /// The message is not in the log.
+    Vanished(Seen<'h>),
+    /// A sequence has the messages in this order, the log in the opposite one.
+    Reordered([Seen<'h>; 2]),
+    /// A sequence has these two messages, but not one that the log has between them.
+    Gap { pair: [Seen<'h>; 2], missing: &'h Value },
     /// The first message was acknowledged before the second was sent, but comes after it.
-    RealTime { pair: [Value; 2], log: u64 },
+    RealTime([&'h Value; 2]),
     /// Two messages have the same offset.
-    OneOffset { offset: u64, pair: [Value; 2], events: [u64; 2] },
+    OneOffset { offset: u64, pair: [Seen<'h>; 2] },
     /// One message has two offsets.
-    TwoOffsets { value: Value, offsets: [u64; 2], events: [u64; 2] },
+    TwoOffsets { offsets: [u64; 2], pair: [Seen<'h>; 2] },
     /// A node's final answer differs from the log, first at index `at`.
-    Diverged { node: String, at: usize, here: Option<Value>, there: Value, ops: [u64; 2] },
+    Diverged { op: &'h Op, log: &'h Op, at: usize, here: Option<&'h Value>, there: &'h Value },
     /// A node never returned its log after the faults ended.
-    Silent { op: u64 },
-    /// A subscriber received a message twice.
-    SentTwice { value: Value, deliveries: [u64; 2] },
-    /// A subscriber received two messages in the wrong order.
-    SentOutOfOrder { deliveries: [u64; 2], log: u64 },
-    /// A subscriber received these two messages, but never one between them.
-    SentWithGap { missing: Value, deliveries: [u64; 2], log: u64 },
-    /// A subscriber never received a message sent after the subscription; `delivery` is the first one it received.
-    NotSent { missing: Value, subscribe: u64, delivery: Option<u64>, log: u64 },
+    Silent(&'h Op),
+    /// A subscriber never received a message sent after the subscription; `first` is the first one it received.
+    NotSent { missing: &'h Value, subscribe: &'h Op, first: Option<&'h Delivery> },
 }

@@ -2,10 +2,11 @@
 
 use std::collections::BTreeMap;
 
-use super::facts::{Logs, Topic};
+use super::facts::{Logs, Topic, values};
 use crate::causes::Cause;
 use crate::findings::text::at;
-use histories::history::{Entry, Op, Value};
+use crate::sequences::Event;
+use histories::history::{Op, Value};
 
 /// Minimum number of repeated entries: clients may publish single messages again.
 const MIN_ENTRIES: usize = 5;
@@ -24,8 +25,8 @@ pub(super) struct RestartedLog<'h> {
 
 impl<'h> RestartedLog<'h> {
     /// Each index at which a restarted node repeats the first entries of a log that it had shown.
-    pub fn all(facts: &Logs<'h>, topic: &Topic<'h>, node: &str) -> Vec<Self> {
-        let answers = || topic.answers.iter().copied().filter(|op| op.node.as_deref() == Some(node));
+    pub fn all(facts: &Logs, topic: &Topic<'h>, node: &str) -> Vec<Self> {
+        let answers = || topic.answers_of(node);
         // The last answer has the most of them.
         let places: BTreeMap<usize, &Op> =
             answers().flat_map(|op| later_starts(topic, op).map(move |place| (place, op))).collect();
@@ -33,8 +34,7 @@ impl<'h> RestartedLog<'h> {
             let first = &answer.shown_entries()[place];
             let has_it =
                 |op: &&Op| op.shown_entries().get(place).is_some_and(|entry| entry.value == first.value);
-            let delivered = topic.subscriptions.values().flat_map(|subscription| &subscription.deliveries);
-            let delivered = delivered.filter(|one| {
+            let delivered = topic.deliveries().filter(|one| {
                 &*one.node == node && first.offset.is_some() && one.entry.offset >= first.offset
             });
             let seen_ns =
@@ -56,17 +56,12 @@ impl<'h> RestartedLog<'h> {
     }
 
     pub fn repeats(&self, value: &Value) -> bool {
-        self.answer
-            .shown_entries()
-            .iter()
-            .skip(self.place)
-            .take(self.count)
-            .any(|entry| entry.value == *value)
+        values(self.answer).skip(self.place).take(self.count).any(|again| again == value)
     }
 
     /// Whether the node showed something after that restart.
-    pub fn is_since(&self, node: Option<&str>, shown_ns: u64) -> bool {
-        node == Some(self.node) && shown_ns > self.restarted_ns[0]
+    pub fn is_since(&self, event: Event) -> bool {
+        event.node() == Some(self.node) && event.began_ns() > self.restarted_ns[0]
     }
 
     /// Whether this offset is at or after the start of the repetition.
@@ -93,10 +88,8 @@ fn later_starts(topic: &Topic, answer: &Op) -> impl Iterator<Item = usize> {
     (MIN_ENTRIES..entries.len()).filter(move |place| entries[*place].value == entries[0].value).filter(
         move |place| {
             // Client retries would also explain duplicates.
-            let is_single = |entry: &&Entry| {
-                topic.messages.get(&entry.value).is_some_and(|message| message.ops.len() == 1)
-            };
-            entries[..repeated(answer, *place)].iter().filter(is_single).count() >= MIN_ENTRIES
+            let is_single = |value: &&Value| topic.message(value).ops.len() == 1;
+            values(answer).take(repeated(answer, *place)).filter(is_single).count() >= MIN_ENTRIES
         },
     )
 }

@@ -3,7 +3,7 @@
 use super::anomaly::{LogAnomaly, LogViolation};
 use super::begins_again::RestartedLog;
 use super::deposed::shows_uncommitted;
-use super::facts::{Logs, Message, Topic};
+use super::facts::{Logs, Topic, values};
 use super::swapped::{any_swapped, orders_differ, swapped};
 use super::unreplicated;
 use crate::causes::Cause;
@@ -14,6 +14,7 @@ use crate::causes::terms::reported;
 use crate::causes::timeline::Timeline;
 use crate::facts::reach::answers::leads;
 use crate::findings::text::{at, brief, duration, ended, list};
+use crate::sequences::Event;
 use histories::history::hash::FastSet;
 use histories::history::sent::{MIN_RECOGNISED, SentWrite};
 use histories::history::{History, Life, Op, Value};
@@ -21,28 +22,26 @@ use histories::history::{History, Life, Op, Value};
 /// Maximum number of requests listed in full.
 const MAX_REQUESTS: usize = 4;
 
-impl LogViolation {
+impl LogViolation<'_> {
     pub(super) fn cause(&self, facts: &Logs) -> Cause {
         self.why_again(facts).or(|| self.why_misplaced(facts)).or(|| self.own_cause(facts))
     }
 
     /// How a message got its position in one of the logs, not necessarily the reported node's: the majority may be wrong.
     fn why_misplaced(&self, facts: &Logs) -> Cause {
-        let (history, topic) = (facts.history, self.topic(facts));
-        let sent = |index: &u64| history.delivery(*index).map(|delivery| &delivery.entry.value);
-        let pair = match &self.anomaly {
-            LogAnomaly::Diverged { here, there, .. } => [Some(there), here.as_ref()],
-            LogAnomaly::Reordered { pair, .. } | LogAnomaly::RealTime { pair, .. } => {
-                pair.each_ref().map(Some)
+        let topic = self.topic;
+        let pair = match self.anomaly {
+            LogAnomaly::Diverged { here, there, .. } => [Some(there), here],
+            LogAnomaly::Reordered(pair) => pair.map(|seen| Some(seen.value)),
+            LogAnomaly::RealTime(pair) => pair.map(Some),
+            LogAnomaly::Gap { pair: [_, next], missing } => [Some(missing), Some(next.value)],
+            LogAnomaly::Vanished(seen) | LogAnomaly::TwoOffsets { pair: [_, seen], .. } => {
+                [Some(seen.value), None]
             }
-            LogAnomaly::Gap { pair: [_, next], missing, .. } => [Some(missing), Some(next)],
-            LogAnomaly::SentOutOfOrder { deliveries, .. } => deliveries.each_ref().map(sent),
-            LogAnomaly::SentWithGap { missing, deliveries: [_, next], .. } => [Some(missing), sent(next)],
-            LogAnomaly::Vanished { value, .. } | LogAnomaly::TwoOffsets { value, .. } => [Some(value), None],
             _ => return Cause::none(),
         };
-        let shown = self.events(facts).into_iter().filter_map(|event| history.op(event));
-        let finals = self.nodes(facts).into_iter().filter_map(|node| topic.finals.get(&*node).copied());
+        let shown = self.events().into_iter().filter_map(Event::op);
+        let finals = self.nodes().into_iter().filter_map(|node| topic.finals.get(&*node).copied());
         let cases = shown.chain(finals).flat_map(|answer| [(answer, pair), (answer, [pair[1], pair[0]])]);
         cases.fold(Cause::none(), |known, (answer, [value, rival])| {
             let Some(value) = value else { return known };
@@ -54,74 +53,50 @@ impl LogViolation {
 
     /// If a log that repeats after a restart explains it.
     fn why_again(&self, facts: &Logs) -> Cause {
-        let is_since = |again: &RestartedLog, event: u64| match facts.history.op(event) {
-            Some(op) => again.is_since(op.node.as_deref(), op.invoked_ns),
-            None => facts
-                .history
-                .delivery(event)
-                .is_some_and(|delivery| again.is_since(Some(&delivery.node), delivery.time_ns)),
-        };
-        let explains = |again: &RestartedLog| match &self.anomaly {
-            LogAnomaly::Duplicated { value, op: event }
-            | LogAnomaly::SentTwice { value, deliveries: [_, event] } => {
+        let explains = |again: &RestartedLog| match self.anomaly {
+            LogAnomaly::Twice([_, seen]) => {
                 // Otherwise the second request may have put it there.
-                let message = self.topic(facts).messages.get(value);
-                let is_single = message.is_some_and(|message| message.taken().count() == 1);
-                is_single && again.repeats(value) && is_since(again, *event)
+                let is_single = self.topic.message(seen.value).taken().count() == 1;
+                is_single && again.repeats(seen.value) && again.is_since(seen.event)
             }
-            LogAnomaly::OneOffset { offset, events, .. } => {
-                again.has_shifted(*offset) && events.iter().any(|event| is_since(again, *event))
+            LogAnomaly::OneOffset { offset, pair } => {
+                again.has_shifted(offset) && pair.iter().any(|seen| again.is_since(seen.event))
             }
-            LogAnomaly::TwoOffsets { offsets, events, .. } => {
-                let mut shown = offsets.iter().zip(events);
-                shown.any(|(offset, event)| again.has_shifted(*offset) && is_since(again, *event))
+            LogAnomaly::TwoOffsets { offsets, pair } => {
+                let mut shown = offsets.into_iter().zip(pair);
+                shown.any(|(offset, seen)| again.has_shifted(offset) && again.is_since(seen.event))
             }
             // The logs are equal before that.
-            LogAnomaly::Diverged { at, .. } => again.place == *at,
+            LogAnomaly::Diverged { at, .. } => again.place == at,
             _ => false,
         };
-        let mut nodes = self.nodes(facts);
-        if let LogAnomaly::Diverged { ops, .. } = &self.anomaly {
-            nodes.extend(facts.history.op(ops[1]).and_then(|op| op.node.as_deref()).map(str::to_owned));
+        let mut nodes = self.nodes();
+        if let LogAnomaly::Diverged { .. } = self.anomaly {
+            nodes.extend(self.topic.keeper().map(str::to_owned));
         }
         let mut again =
-            nodes.iter().flat_map(|node| RestartedLog::all(facts, self.topic(facts), node).into_iter().rev());
+            nodes.iter().flat_map(|node| RestartedLog::all(facts, self.topic, node).into_iter().rev());
         again.find(explains).map_or_else(Cause::none, |again| again.cause())
     }
 
     fn own_cause(&self, facts: &Logs) -> Cause {
-        match &self.anomaly {
-            LogAnomaly::Lost { op, .. } => {
-                facts.history.op(*op).map_or_else(Cause::none, |op| self.why_lost(facts, op))
-            }
-            LogAnomaly::Unreplicated { op } => {
-                facts.history.op(*op).map_or_else(Cause::none, |op| unreplicated::cause(facts.history, op))
-            }
-            LogAnomaly::Vanished { value, .. } => {
+        match self.anomaly {
+            LogAnomaly::Lost { op, .. } => self.why_lost(facts, op),
+            LogAnomaly::Unreplicated(op) => unreplicated::cause(facts.history, op),
+            LogAnomaly::Vanished(seen) => {
                 // A node may go on showing what a new leader has replaced, until it is restarted.
-                next_leader_lacked(facts, self.topic(facts), value).or(|| self.why_gone(facts, value))
+                next_leader_lacked(facts, self.topic, seen.value).or(|| self.why_gone(facts, seen.value))
             }
-            LogAnomaly::Duplicated { value, op } => {
-                let shown_ns = facts.history.op(*op).map_or(u64::MAX, Op::end_ns);
-                self.why_twice(facts, value, shown_ns)
+            LogAnomaly::Twice([_, again]) => self.why_twice(facts, again.value, again.event.end_ns()),
+            LogAnomaly::TwoOffsets { pair: [_, seen], .. } => self.why_twice(facts, seen.value, u64::MAX),
+            LogAnomaly::Diverged { op, log, here, there, .. } => {
+                compare(facts, self.topic, [op, log], (there, here))
             }
-            LogAnomaly::SentTwice { value, deliveries: [_, again] } => {
-                let again_ns = facts.history.delivery(*again).map_or(u64::MAX, |again| again.time_ns);
-                self.why_twice(facts, value, again_ns)
-            }
-            LogAnomaly::TwoOffsets { value, .. } => self.why_twice(facts, value, u64::MAX),
-            LogAnomaly::Diverged { node, here, there, ops, .. } => {
-                compare(facts, self.topic(facts), node, *ops, (there, here.as_ref()))
-            }
-            LogAnomaly::SentWithGap { missing, deliveries: [_, next], .. } => {
-                let next = facts.history.delivery(*next);
-                next.map_or_else(Cause::none, |next| {
-                    self.why_not_sent(facts, missing, next.time_ns, Some(&next.entry.value))
-                })
+            LogAnomaly::Gap { pair: [_, next], missing } if next.is_delivery() => {
+                self.why_not_sent(facts, missing, next.event.end_ns(), Some(next.value))
             }
             LogAnomaly::NotSent { missing, subscribe, .. } => {
-                let subscribe = facts.history.op(*subscribe);
-                subscribe.map_or_else(Cause::none, |op| self.why_not_sent(facts, missing, op.end_ns(), None))
+                self.why_not_sent(facts, missing, subscribe.end_ns(), None)
             }
             _ => Cause::none(),
         }
@@ -130,15 +105,14 @@ impl LogViolation {
     /// Why a subscriber that was connected at `connected_ns` was not sent a message, but the `next` one.
     fn why_not_sent(&self, facts: &Logs, missing: &Value, connected_ns: u64, next: Option<&Value>) -> Cause {
         // It may have been inserted at a position the subscriber had passed.
-        if orders_differ(self.topic(facts)) {
+        if orders_differ(self.topic) {
             return Cause::none();
         }
-        let (node, name) = (self.nodes(facts).pop().unwrap_or_default(), missing.plain());
+        let (node, name) = (self.nodes().pop().unwrap_or_default(), missing.plain());
         // A restart ends the subscription and may refill the log.
         let life = facts.history.life_at(&node, connected_ns);
-        let answers = self.topic(facts).answers.iter().filter(|op| {
-            op.node.as_deref() == Some(&*node) && facts.history.life_at(&node, op.end_ns()) == life
-        });
+        let answers =
+            self.topic.answers_of(&node).filter(|op| facts.history.life_at(&node, op.end_ns()) == life);
         // If the log had the same gap, the subscriber received it correctly.
         let mut until_gap =
             answers.take_while(|op| shows(op, missing) || !next.is_some_and(|next| shows(op, next)));
@@ -159,16 +133,15 @@ impl LogViolation {
     /// If a message occurs at most as often as it was sent. Requires a node without a restart, because a log that is
     /// loaded twice also contains its messages twice.
     fn why_twice(&self, facts: &Logs, value: &Value, shown_ns: u64) -> Cause {
-        let topic = self.topic(facts);
-        let taken = topic.messages.get(value).into_iter().flat_map(Message::taken);
-        let taken: Vec<&Op> = taken.filter(|op| op.invoked_ns < shown_ns).collect();
+        let topic = self.topic;
+        let taken: Vec<&Op> = topic.message(value).taken().filter(|op| op.invoked_ns < shown_ns).collect();
         let proves = |answer: &&Op| {
             let times = times_in(answer, value);
             let sent = taken.iter().filter(|op| op.invoked_ns < answer.end_ns()).count();
             let node = answer.node.as_deref().unwrap_or_default();
             (2..=sent).contains(&times) && !facts.history.restarted_between(node, 0, answer.end_ns())
         };
-        Cause::when(taken.len() > 1 && topic.answers.iter().copied().any(|answer| proves(&answer)), || {
+        Cause::when(taken.len() > 1 && topic.answers.iter().any(proves), || {
             let asked = |op: &&Op| format!("{} ({})", op.node.as_deref().unwrap_or("?"), at(op.invoked_ns));
             let asked: Vec<String> = taken.iter().map(asked).collect();
             let asked = match &asked[..] {
@@ -199,15 +172,15 @@ impl LogViolation {
     /// Why an acknowledged message is in no final log.
     fn why_lost(&self, facts: &Logs, acked: &Op) -> Cause {
         // If other nodes have it, the time of replication is irrelevant.
-        let mut answers = self.topic(facts).answers.iter();
+        let mut answers = self.topic.answers.iter();
         let spread = answers.any(|op| op.node != acked.node && shows(op, &acked.value));
         let alone = || if spread { Cause::none() } else { acknowledged_alone(facts.history, acked, None) };
-        not_on_disk(facts, self.topic(facts), acked)
+        not_on_disk(facts, self.topic, acked)
             .or(alone)
             .or(|| lacked_it(facts.history, acked))
             .or(|| self.why_gone(facts, &acked.value))
-            .or(|| delivered_until_restart(facts, self.topic(facts), acked))
-            .or_when(self.topic(facts).answers.iter().any(|op| op.invoked_ns > acked.end_ns()), || {
+            .or(|| delivered_until_restart(facts, self.topic, acked))
+            .or_when(self.topic.answers.iter().any(|op| op.invoked_ns > acked.end_ns()), || {
                 format!("No node ever showed {} in its log.", brief(&acked.value))
             })
     }
@@ -215,7 +188,7 @@ impl LogViolation {
     /// The node that lost the message in a restart, or else the last to show it. Others that removed it without a restart
     /// may have followed the first such node; without them, the last copy counts.
     fn why_gone(&self, facts: &Logs, value: &Value) -> Cause {
-        let topic = self.topic(facts);
+        let topic = self.topic;
         let nodes = &facts.history.contract.nodes;
         let shown = nodes.iter().filter_map(|node| last_shown(topic, value, |other| other == node));
         let (restarted, others): (Vec<_>, Vec<_>) = shown.partition(|(node, shown_ns)| {
@@ -235,7 +208,7 @@ impl LogViolation {
 /// ` Until A was restarted at 0.500 s, the log had it only once.`: if it had been sent several times by then, and again after
 /// that; and if the same restart lies between the requests for each message that is there twice.
 fn once_until_restart(facts: &Logs, topic: &Topic, value: &Value) -> String {
-    let requests = |value: &Value| topic.messages.get(value).into_iter().flat_map(Message::taken);
+    let requests = |value: &Value| topic.message(value).taken();
     let was_single = |life: &Life| {
         let before = requests(value).filter(|op| op.invoked_ns < life.started_ns);
         let last_ns = before.clone().map(|op| op.end_ns()).max().unwrap_or(u64::MAX);
@@ -243,10 +216,9 @@ fn once_until_restart(facts: &Logs, topic: &Topic, value: &Value) -> String {
             topic.answers.iter().filter(|op| op.invoked_ns > last_ns && op.end_ns() < life.started_ns);
         before.count() > 1 && shown.any(|op| times_in(op, value) == 1)
     };
-    let log = topic.log().unwrap_or_default();
     let mut seen = FastSet::default();
     let twice: Vec<&Value> =
-        log.iter().map(|entry| &entry.value).filter(|value| !seen.insert(*value)).collect();
+        topic.reference.into_iter().flat_map(values).filter(|value| !seen.insert(*value)).collect();
     let is_between = |life: &Life, value: &Value| {
         let is_later = |op: &Op| op.invoked_ns > life.started_ns;
         requests(value).any(is_later) && !requests(value).all(is_later)
@@ -272,17 +244,15 @@ fn not_on_disk(facts: &Logs, topic: &Topic, acked: &Op) -> Cause {
         let all = history.all_sent().filter(|all| all.count(|sent| &*sent.from == node) >= MIN_RECOGNISED)?;
         let life = history.life_at(node, acked.end_ns());
         let [ended, next] = history.lives.get(node)?.get(life..life + 2)? else { return None };
-        let is_here = |op: &&Op| op.node.as_deref() == Some(node);
-        let first =
-            topic.answers.iter().copied().filter(is_here).find(|op| op.invoked_ns > next.started_ns)?;
+        let first = topic.answers_of(node).find(|op| op.invoked_ns > next.started_ns)?;
         let is_alone = |value: &Value| !all.sent_by(value, node).any(|sent| sent.time < next.started_ns);
         let is_kept = |op: &&Op| {
-            is_here(op)
+            op.node == acked.node
                 && history.life_at(node, op.invoked_ns) == life
                 && is_alone(&op.value)
                 && shows(first, &op.value)
         };
-        let kept = topic.messages.values().filter_map(|message| message.acked()).filter(is_kept);
+        let kept = topic.acked().filter(is_kept);
         // The nearest in time is the best comparison.
         let kept = kept.min_by_key(|op| (op.end_ns().abs_diff(acked.end_ns()), op.index))?;
         (is_alone(&acked.value) && !shows(first, &acked.value)).then_some((node, ended, kept))
@@ -321,9 +291,7 @@ fn delivered_until_restart(facts: &Logs, topic: &Topic, acked: &Op) -> Cause {
 
 /// When `node` was first asked for its log after `since_ns`, ns.
 fn shown_after(topic: &Topic, node: &str, since_ns: u64) -> Option<u64> {
-    let later =
-        topic.answers.iter().filter(|op| op.node.as_deref() == Some(node) && op.invoked_ns > since_ns);
-    later.map(|op| op.invoked_ns).min()
+    topic.answers_of(node).map(|op| op.invoked_ns).filter(|ns| *ns > since_ns).min()
 }
 
 /// How a node lost a message that it last showed at `shown_ns`.
@@ -334,7 +302,7 @@ fn lost_later(facts: &Logs, topic: &Topic, value: &Value, (node, shown_ns): (&st
             return format!("{shown}, and removed it without a restart.");
         }
         // Then the node may have kept it on its disk, and removed it for that leader.
-        let asked_ns = topic.messages.get(value).and_then(Message::asked_ns);
+        let asked_ns = topic.message(value).asked_ns();
         let elected = asked_ns.and_then(|asked_ns| elected_between(facts.history, asked_ns, without_ns));
         match elected.filter(|leader| *leader != node) {
             Some(_) => format!("{shown}, but not at {}.", at(without_ns)),
@@ -353,8 +321,7 @@ fn elected_between(history: &History, from_ns: u64, to_ns: u64) -> Option<&str> 
 
 /// [`lacked_it`], for the first acknowledgement of `value`.
 fn next_leader_lacked(facts: &Logs, topic: &Topic, value: &Value) -> Cause {
-    let acked = topic.messages.get(value).and_then(Message::acked);
-    acked.map_or_else(Cause::none, |acked| lacked_it(facts.history, acked))
+    topic.message(value).acked().map_or_else(Cause::none, |acked| lacked_it(facts.history, acked))
 }
 
 /// Why the final log of `node` lacks a message that another node has.
@@ -378,8 +345,7 @@ fn emptied_since(facts: &Logs, topic: &Topic, value: &Value, node: &str) -> Caus
     let restart = sent.and_then(|sent| lives.iter().find(|life| life.started_ns > sent.time));
     // A node that showed its log without the message before the restart had not taken it.
     let had_it = |(sent, life): &(&SentWrite, &Life)| {
-        let mut shown = topic.answers.iter().filter(|op| op.node.as_deref() == Some(node));
-        !shown.any(|op| op.invoked_ns > sent.time && op.end_ns() < life.started_ns)
+        !topic.answers_of(node).any(|op| op.invoked_ns > sent.time && op.end_ns() < life.started_ns)
     };
     Cause::of(sent.zip(restart).filter(had_it), |(sent, life)| {
         let (from, name, sent_at) = (&sent.from, value.plain(), at(sent.time));
@@ -395,22 +361,19 @@ fn shows(answer: &Op, value: &Value) -> bool {
 }
 
 fn times_in(answer: &Op, value: &Value) -> usize {
-    answer.shown_entries().iter().filter(|entry| entry.value == *value).count()
+    values(answer).filter(|shown| *shown == value).count()
 }
 
-/// How a node's final log differs from the longest one. `ops`: the answers with both; `first`: what the node should have
+/// How a node's final log differs from the longest one. `here` and `there`: the answers with both; `first`: what the node should have
 /// at the first difference; `instead`: what it has there.
 fn compare(
     facts: &Logs,
     topic: &Topic,
-    node: &str,
-    ops: [u64; 2],
+    [here, there]: [&Op; 2],
     (first, instead): (&Value, Option<&Value>),
 ) -> Cause {
-    let [Some(here), Some(there)] = ops.map(|op| facts.history.op(op)) else { return Cause::none() };
-    let [ours, theirs] =
-        [here, there].map(|op| op.shown_entries().iter().map(|entry| &entry.value).collect::<FastSet<_>>());
-    let keeper = there.node.as_deref().unwrap_or("?");
+    let [ours, theirs] = [here, there].map(|op| values(op).collect::<FastSet<_>>());
+    let [node, keeper] = [here, there].map(|op| op.node.as_deref().unwrap_or("?"));
     let (lacks, adds) = (theirs.difference(&ours).count(), ours.difference(&theirs).count());
     let twice = |(who, op, messages): (&str, &Op, &FastSet<&Value>)| {
         let (entries, messages) = (op.shown_entries().len(), messages.len());

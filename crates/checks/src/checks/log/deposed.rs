@@ -1,6 +1,6 @@
 //! Uncommitted entries: accepted by a leader shortly before it was deposed, and never replicated by it.
 
-use super::facts::{Logs, Topic};
+use super::facts::{Logs, Topic, values};
 use crate::causes::Cause;
 use crate::causes::terms::reported;
 use crate::facts::reach::answers::leads;
@@ -111,8 +111,7 @@ fn how_many_kept(
     let is_shared = |at: &usize| {
         let mut others = topic.finals.iter().filter(|(other, _)| **other != node);
         others.any(|(_, op)| {
-            let values = op.shown_entries().iter().map(|entry| &entry.value);
-            let mut rest = values
+            let mut rest = values(op)
                 .filter(|value| **value != log[from].value)
                 .skip_while(|value| **value != log[*at].value);
             rest.next().is_some() && rest.next() == log.get(at + 1).map(|entry| &entry.value)

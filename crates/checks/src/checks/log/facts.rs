@@ -5,38 +5,16 @@ use std::collections::BTreeMap;
 
 use crate::copies::Copies;
 use crate::facts::misread;
+use crate::sequences::{Message, is_settled};
 use histories::history::hash::{FastMap, FastSet};
-use histories::history::{Delivery, Entry, History, Op, Outcome, Phase, Value};
+use histories::history::{Delivery, Entry, History, Op, Phase, Value};
 
 /// Minimum page size, and minimum number of distinct first entries among answers of one length.
 const FEWEST: usize = 10;
 
-/// A message that a client tried to publish.
-#[derive(Default)]
-pub struct Message<'h> {
-    /// The requests; more than one if a client retried after an unknown outcome.
-    pub ops: Vec<&'h Op>,
-}
-
-impl<'h> Message<'h> {
-    /// The requests that may have taken effect.
-    pub fn taken(&self) -> impl Iterator<Item = &'h Op> + Clone {
-        self.ops.iter().copied().filter(|op| op.outcome != Outcome::Fail)
-    }
-
-    /// When the message can first have been published, ns; `None` if all requests failed.
-    pub fn asked_ns(&self) -> Option<u64> {
-        self.taken().map(|op| op.invoked_ns).min()
-    }
-
-    pub fn acked(&self) -> Option<&'h Op> {
-        self.ops.iter().filter(|op| op.is_ok()).min_by_key(|op| op.returned_ns()).copied()
-    }
-
-    /// Time of the first acknowledgement, ns.
-    pub fn acked_ns(&self) -> Option<u64> {
-        self.acked().and_then(|op| op.returned_ns())
-    }
+/// The messages of an answer, in its order.
+pub fn values(answer: &Op) -> impl Iterator<Item = &Value> {
+    answer.shown_entries().iter().map(|entry| &entry.value)
 }
 
 #[derive(Default)]
@@ -45,14 +23,15 @@ pub struct Subscription<'h> {
     pub op: Option<&'h Op>,
     /// In order of arrival.
     pub deliveries: Vec<&'h Delivery>,
-    /// End of the connection, ns; `None` if it lasted.
-    pub ended_ns: Option<u64>,
 }
 
 impl Subscription<'_> {
-    pub fn node(&self) -> &str {
+    /// Whether its connection and its node's process lasted from `confirmed_ns` to the end.
+    pub fn lasted(&self, history: &History, confirmed_ns: u64) -> bool {
         let delivered = self.deliveries.first().map(|delivery| &*delivery.node);
-        self.op.and_then(|op| op.node.as_deref()).or(delivered).unwrap_or("?")
+        let node = self.op.and_then(|op| op.node.as_deref()).or(delivered).unwrap_or("?");
+        self.op.is_some_and(|op| !history.unsubscribed.contains_key(&op.process))
+            && !history.restarted_between(node, confirmed_ns, u64::MAX)
     }
 }
 
@@ -82,7 +61,6 @@ impl<'h> Topic<'h> {
         if self.are_equal_to(first) {
             return first;
         }
-        let values = |op: &'h Op| op.shown_entries().iter().map(|entry| &entry.value);
         let logs: Vec<(&Op, FastSet<&Value>)> =
             self.finals.values().map(|op| (*op, values(op).collect())).collect();
         let rank = |(op, messages): &(&'h Op, FastSet<&Value>)| {
@@ -101,25 +79,41 @@ impl<'h> Topic<'h> {
     }
 
     fn are_equal_to(&self, answer: Option<&Op>) -> bool {
-        let log = answer.map_or(&[][..], Op::shown_entries);
-        let is_equal = |op: &Op| {
-            let values = op.shown_entries().iter().map(|entry| &entry.value);
-            values.eq(log.iter().map(|entry| &entry.value))
-        };
-        self.finals.values().copied().all(is_equal)
+        answer.is_none_or(|answer| self.finals.values().all(|op| values(op).eq(values(answer))))
     }
 
     /// Whether every final answer has the same messages once, and all that were acknowledged.
     pub fn has_same_messages(&self) -> bool {
-        let messages = |op: &'h Op| op.shown_entries().iter().map(|entry| &entry.value).collect();
-        let known: FastSet<&Value> = self.reference.map_or_else(FastSet::default, messages);
-        let is_same = |op: &'h Op| op.shown_entries().len() == known.len() && messages(op) == known;
-        self.finals.values().copied().all(is_same)
-            && self.messages.iter().all(|(value, message)| message.acked().is_none() || known.contains(value))
+        let known: FastSet<&Value> = self.reference.into_iter().flat_map(values).collect();
+        let is_same = |op: &Op| op.shown_entries().len() == known.len() && known == values(op).collect();
+        self.finals.values().copied().all(is_same) && self.acked().all(|op| known.contains(&op.value))
     }
 
-    pub fn log(&self) -> Option<&'h [Entry]> {
-        self.reference?.entries()
+    pub fn log(&self) -> &'h [Entry] {
+        self.reference.map_or(&[], Op::shown_entries)
+    }
+
+    /// The node whose answer defines the log.
+    pub fn keeper(&self) -> Option<&'h str> {
+        self.reference?.node.as_deref()
+    }
+
+    /// One that nobody published has no requests.
+    pub fn message(&self, value: &Value) -> &Message<'h> {
+        self.messages.get(value).unwrap_or(const { &Message { ops: Vec::new() } })
+    }
+
+    /// The first acknowledgement of each message.
+    pub fn acked(&self) -> impl Iterator<Item = &'h Op> {
+        self.messages.values().filter_map(Message::acked)
+    }
+
+    pub fn answers_of(&self, node: &str) -> impl Iterator<Item = &'h Op> {
+        self.answers.iter().copied().filter(move |op| op.node.as_deref() == Some(node))
+    }
+
+    pub fn deliveries(&self) -> impl Iterator<Item = &'h Delivery> {
+        self.subscriptions.values().flat_map(|subscription| &subscription.deliveries).copied()
     }
 }
 
@@ -219,14 +213,9 @@ impl<'h> Logs<'h> {
         }
         for topic in topics.values_mut() {
             topic.silent.retain(|node, _| !topic.finals.contains_key(node));
-            for (process, subscription) in &mut topic.subscriptions {
-                subscription.ended_ns = history.unsubscribed.get(process).copied();
-            }
         }
         let misread = remove_undecoded(history, &mut topics);
-        let settled = settle_ns < u64::MAX
-            && (history.phase_began_ns(Phase::Done).is_some() || history.converged_ms.is_some())
-            && history.unfinished().is_none();
+        let settled = is_settled(history);
         let mut topics: Vec<Topic> = topics.into_values().collect();
         topics.iter_mut().for_each(|topic| topic.reference = topic.find_reference());
         let (limit, shared_offsets) = (limit(history, &topics), shared_offsets(&topics));
@@ -244,17 +233,12 @@ impl<'h> Logs<'h> {
     /// even between the final requests, and a follower may lag. Linear in the entries shown.
     pub fn had_time(&self, topic: &Topic, place: usize, asked_ns: u64) -> bool {
         let until_ns = self.settle_ns + asked_ns.saturating_sub(self.settle_ns) / 2;
-        let entries = topic.log().unwrap_or_default();
         // Later entries were known later, so the earliest of all is when the first one was known.
-        let rest: FastSet<&Value> = entries.iter().skip(place).map(|entry| &entry.value).collect();
-        let acked = topic.messages.iter().filter(|(value, _)| rest.contains(*value));
-        let mut acked = acked.filter_map(|(_, message)| message.acked_ns());
-        let mut shown = topic.answers.iter().filter(|op| op.end_ns() <= until_ns);
-        let mut sent = topic.subscriptions.values().flat_map(|subscription| &subscription.deliveries);
-        let shows = |op: &&Op| op.shown_entries().iter().any(|entry| rest.contains(&entry.value));
-        acked.any(|ns| ns <= until_ns)
-            || shown.any(shows)
-            || sent.any(|delivery| delivery.time_ns <= until_ns && rest.contains(&delivery.entry.value))
+        let rest: FastSet<&Value> = topic.log().iter().skip(place).map(|entry| &entry.value).collect();
+        let acked = topic.acked().filter(|op| op.end_ns() <= until_ns).map(|op| &op.value);
+        let shown = topic.answers.iter().copied().filter(|op| op.end_ns() <= until_ns).flat_map(values);
+        let sent = topic.deliveries().filter(|sent| sent.time_ns <= until_ns).map(|sent| &sent.entry.value);
+        acked.chain(shown).chain(sent).any(|value| rest.contains(value))
     }
 
     /// Whether the declared durability lets messages acknowledged or shown at `since_ns` be lost by the end.
@@ -264,7 +248,7 @@ impl<'h> Logs<'h> {
 }
 
 /// The most entries that an answer can have, if the answers seem to be limited. Linear.
-pub fn limit(history: &History, topics: &[Topic]) -> Option<usize> {
+fn limit(history: &History, topics: &[Topic]) -> Option<usize> {
     let lengths = topics.iter().flat_map(|topic| &topic.answers).map(|op| op.shown_entries().len());
     let most = lengths.max().filter(|most| *most > 0)?;
     topics.iter().any(|topic| kept_length(history, topic, most)).then_some(most)
@@ -279,8 +263,7 @@ fn kept_length(history: &History, topic: &Topic, most: usize) -> bool {
     };
     let first_ns = full().map(|op| op.end_ns()).min().unwrap_or(u64::MAX);
     let is_later = |message: &&Message| {
-        message.asked_ns().is_some_and(|ns| ns > first_ns)
-            && message.acked_ns().is_some_and(|ns| ns < reference.invoked_ns)
+        message.is_asked_after(first_ns) && message.acked_ns().is_some_and(|ns| ns < reference.invoked_ns)
     };
     let messages = topic.messages.iter().map(|(value, message)| (*value, message));
     let later: FastMap<&Value, &Message> = messages.filter(|(_, message)| is_later(message)).collect();
@@ -300,12 +283,10 @@ fn is_unsent(history: &History, topic: &Topic, later: &FastMap<&Value, &Message>
     topic.subscriptions.values().any(|subscription| {
         let Some(confirmed_ns) = subscription.op.and_then(|op| op.returned_ns()) else { return false };
         let is_owed = |message: &&Message| {
-            message.asked_ns().is_some_and(|ns| ns > confirmed_ns)
-                && message.acked_ns().is_some_and(|ns| ns < settle_ns)
+            message.is_asked_after(confirmed_ns) && message.acked_ns().is_some_and(|ns| ns < settle_ns)
         };
         let mut sent = subscription.deliveries.iter().map(|delivery| &delivery.entry.value);
-        subscription.ended_ns.is_none()
-            && !history.restarted_between(subscription.node(), confirmed_ns, u64::MAX)
+        subscription.lasted(history, confirmed_ns)
             && later.values().any(is_owed)
             && !sent.any(|value| later.contains_key(value))
     })

@@ -3,49 +3,44 @@
 use std::cell::LazyCell;
 use std::collections::BTreeMap;
 
-use super::anomaly::{LogAnomaly, LogViolation};
-use super::facts::{Logs, Message, Subscription, Topic};
+use super::anomaly::{LogAnomaly, LogViolation, Seen};
+use super::facts::{Logs, Subscription, Topic, values};
 use super::limit::{Window, shifted};
 use super::unreplicated;
+use crate::sequences::{Event, Message};
 use histories::history::hash::{FastMap, FastSet};
 use histories::history::{Entry, Op, Value};
 use loads::watch::Watch;
 
 #[derive(Default)]
-pub struct LogFindings {
-    pub found: Vec<LogViolation>,
+pub struct LogFindings<'h> {
+    pub found: Vec<LogViolation<'h>>,
     /// Number of losses that the declared durability excuses.
     pub excused: u64,
     /// Number of acknowledged messages that may be outside the part of the log that a node showed.
     pub unseen: u64,
 }
 
-pub fn judge(facts: &Logs) -> LogFindings {
+pub fn judge<'h>(facts: &'h Logs) -> LogFindings<'h> {
     let mut judged = LogFindings::default();
-    for (at, topic) in facts.topics.iter().enumerate() {
-        let mut anomalies = Vec::new();
-        let log = LogIndex::of(topic, facts.limit);
+    for topic in &facts.topics {
+        let mut judge = Judge { facts, topic, log: LogIndex::of(topic, facts.limit), judged: &mut judged };
         for op in &topic.answers {
-            answer(facts, topic, op, &log, &mut anomalies);
+            judge.sequence(shown(op));
         }
         if facts.shared_offsets.is_none() {
-            offsets(topic, &mut anomalies);
+            judge.offsets();
         }
-        real_time(topic, &log, &mut anomalies);
+        judge.real_time();
         if facts.settled {
-            losses(facts, topic, &log, &mut judged, &mut anomalies);
-            differences(facts, topic, &mut judged, &mut anomalies);
-            // A node need not know a topic without messages.
-            let has_messages = topic.messages.values().any(|message| message.acked().is_some());
-            // One with a damaged file may refuse to run.
-            let silent =
-                topic.silent.iter().filter(|(node, _)| has_messages && !facts.history.may_stay_away(node));
-            anomalies.extend(silent.map(|(_, op)| LogAnomaly::Silent { op: op.index }));
+            judge.losses();
+            judge.differences();
+            judge.silences();
         }
         for subscription in topic.subscriptions.values() {
-            subscriber(facts, topic, subscription, &log, &mut anomalies);
+            let furthest = judge.sequence(sent(subscription));
+            judge.ends(subscription, furthest);
         }
-        judged.found.extend(anomalies.into_iter().map(|anomaly| LogViolation { topic: at, anomaly }));
     }
     // An actual loss takes precedence over a possible one.
     if !judged.found.iter().any(|found| matches!(found.anomaly, LogAnomaly::Lost { .. })) {
@@ -54,9 +49,16 @@ pub fn judge(facts: &Logs) -> LogFindings {
     judged
 }
 
+fn shown(answer: &Op) -> impl Iterator<Item = (Event<'_>, &Entry)> + Clone {
+    answer.shown_entries().iter().map(|entry| (Event::Op(answer), entry))
+}
+
+fn sent<'h>(subscription: &Subscription<'h>) -> impl Iterator<Item = (Event<'h>, &'h Entry)> + Clone {
+    subscription.deliveries.iter().map(|&delivery| (Event::Delivery(delivery), &delivery.entry))
+}
+
 /// The final log, indexed by message.
 struct LogIndex<'h> {
-    final_op: Option<u64>,
     entries: &'h [Entry],
     /// Index of the first occurrence.
     at: FastMap<&'h Value, usize>,
@@ -74,21 +76,19 @@ struct LogIndex<'h> {
 impl<'h> LogIndex<'h> {
     fn of(topic: &Topic<'h>, limit: Option<usize>) -> Self {
         let (mut at, mut repeated) = (FastMap::default(), FastSet::default());
-        let entries = topic.log().unwrap_or_default();
+        let entries = topic.log();
         for (place, entry) in entries.iter().enumerate() {
             if *at.entry(&entry.value).or_insert(place) != place {
                 repeated.insert(&entry.value);
             }
         }
         let finals = || topic.finals.values().copied();
-        let shown = finals().flat_map(Op::shown_entries);
         let limited = topic.reference.filter(|_| limit == Some(entries.len()));
         LogIndex {
-            final_op: topic.reference.map(|op| op.index),
             entries,
             at,
             repeated,
-            anywhere: shown.map(|entry| &entry.value).collect(),
+            anywhere: finals().flat_map(values).collect(),
             asked_ns: finals().map(|op| op.invoked_ns).min().unwrap_or_default(),
             window: limited.map(|op| Window::of(topic, op)),
         }
@@ -108,286 +108,181 @@ impl<'h> LogIndex<'h> {
     }
 }
 
-/// Compares a sequence of messages with the log.
-struct SequenceCheck<'h, T> {
-    log: &'h LogIndex<'h>,
-    /// The last message, and the one furthest in the log; each with its index.
-    last: Option<(usize, T)>,
-    furthest: Option<(usize, T)>,
+/// Judges one topic.
+struct Judge<'j, 'h> {
+    facts: &'j Logs<'j>,
+    topic: &'h Topic<'h>,
+    log: LogIndex<'h>,
+    judged: &'j mut LogFindings<'h>,
 }
 
-/// Problem with the next message.
-enum StepError<'h, T> {
-    /// In the log it precedes this message.
-    Back(T),
-    /// The log has another message between this one and the next, which is missing from the whole sequence.
-    Over(T, &'h Value),
-}
-
-impl<'h, T: Copy> SequenceCheck<'h, T> {
-    fn new(log: &'h LogIndex<'h>) -> Self {
-        SequenceCheck { log, last: None, furthest: None }
+impl<'h> Judge<'_, 'h> {
+    fn add(&mut self, anomaly: LogAnomaly<'h>) {
+        self.judged.found.push(LogViolation { topic: self.topic, anomaly });
     }
 
-    /// Adds the next message; `shown` tells whether the sequence contains a message anywhere. Linear in the log for all
-    /// steps together.
-    fn step(&mut self, value: &Value, now: T, shown: impl Fn(&Value) -> bool) -> Option<StepError<'h, T>> {
-        let at = self.log.at.get(value).copied().filter(|_| !self.log.repeated.contains(value))?;
-        let last = self.last.replace((at, now));
-        let (far, furthest) = *self.furthest.get_or_insert((at, now));
-        if at > far {
-            self.furthest = Some((at, now));
-            let between = self.log.entries[far + 1..at].iter().map(|entry| &entry.value);
-            let skipped = between.into_iter().find(|value| !shown(value));
-            return skipped.map(|missing| StepError::Over(furthest, missing));
-        }
-        last.filter(|(place, _)| at < *place).map(|(_, previous)| StepError::Back(previous))
-    }
-}
-
-/// Checks one answer: contiguous, ordered, without duplicates, and only messages that are in the log.
-fn answer(facts: &Logs, topic: &Topic, op: &Op, log: &LogIndex, anomalies: &mut Vec<LogAnomaly>) {
-    let Some(entries) = op.entries() else { return };
-    let is_final = Some(op.index) == log.final_op;
-    let mut seen: FastMap<&Value, usize> = FastMap::default();
-    let mut sequence = SequenceCheck::new(log);
-    let all = LazyCell::new(|| entries.iter().map(|entry| &entry.value).collect::<FastSet<_>>());
-    for (place, entry) in entries.iter().enumerate() {
-        if seen.insert(&entry.value, place).is_some() {
-            anomalies.push(LogAnomaly::Duplicated { value: entry.value.clone(), op: op.index });
-            continue;
-        }
-        let known = topic.messages.get(&entry.value);
-        let known = known.filter(|message| message.asked_ns().is_some_and(|ns| ns <= op.end_ns()));
-        let Some(message) = known else {
-            anomalies.push(LogAnomaly::FromNowhere { value: entry.value.clone(), event: op.index });
-            continue;
-        };
-        let Some(reference) = log.final_op.filter(|_| !is_final) else { continue };
-        if log.misses(&entry.value, op.end_ns())
-            && log.would_show(message, op.end_ns(), Some(op))
-            && facts.must_last(op.end_ns())
-        {
-            anomalies.push(LogAnomaly::Vanished {
-                value: entry.value.clone(),
-                event: op.index,
-                log: reference,
-            });
-        }
-        let pair = |previous: &Entry| [previous.value.clone(), entry.value.clone()];
-        anomalies.extend(sequence.step(&entry.value, entry, |value| all.contains(value)).map(
-            |step| match step {
-                StepError::Back(previous) => {
-                    LogAnomaly::Reordered { pair: pair(previous), op: op.index, log: reference }
-                }
-                StepError::Over(previous, missing) => LogAnomaly::Gap {
-                    pair: pair(previous),
-                    missing: missing.clone(),
-                    op: op.index,
-                    log: reference,
-                },
-            },
-        ));
-    }
-}
-
-/// Checks that messages and offsets correspond one to one.
-fn offsets(topic: &Topic, anomalies: &mut Vec<LogAnomaly>) {
-    let mut by_offset: FastMap<u64, (&Value, u64)> = FastMap::default();
-    let mut by_value: FastMap<&Value, (u64, u64)> = FastMap::default();
-    let shown = topic.answers.iter().flat_map(|op| op.shown_entries().iter().map(|entry| (op.index, entry)));
-    // The positions of a watcher need not be offsets, and several messages may have the same.
-    let has_offsets =
-        |subscription: &&Subscription| subscription.op.is_none_or(|op| Watch::of(op.input()).is_none());
-    let sent =
-        topic.subscriptions.values().filter(has_offsets).flat_map(|subscription| &subscription.deliveries);
-    let sent = sent.map(|delivery| (delivery.index, &delivery.entry));
-    for (event, entry) in shown.chain(sent) {
-        let Some(offset) = entry.offset else { continue };
-        let (value, first) = *by_offset.entry(offset).or_insert((&entry.value, event));
-        if *value != entry.value {
-            let pair = [value.clone(), entry.value.clone()];
-            anomalies.push(LogAnomaly::OneOffset { offset, pair, events: [first, event] });
-            continue;
-        }
-        let (known, first) = *by_value.entry(&entry.value).or_insert((offset, event));
-        // Within one answer this is a duplicate and reported as such.
-        if known != offset && first != event {
-            let value = entry.value.clone();
-            anomalies.push(LogAnomaly::TwoOffsets {
-                value,
-                offsets: [known, offset],
-                events: [first, event],
-            });
-        }
-    }
-}
-
-/// Checks that a message acknowledged before another was sent precedes it. Goes backwards through the log and keeps the
-/// earliest acknowledgement of all later entries. For duplicates the first occurrence counts.
-fn real_time(topic: &Topic, log: &LogIndex, anomalies: &mut Vec<LogAnomaly>) {
-    let (Some(reference), Some(entries)) = (log.final_op, topic.log()) else { return };
-    let mut earliest: Option<(u64, &Value)> = None;
-    for (place, entry) in entries.iter().enumerate().rev() {
-        if log.at.get(&entry.value) != Some(&place) {
-            continue;
-        }
-        let Some(message) = topic.messages.get(&entry.value) else { continue };
-        if let (Some(asked_ns), Some((acked_ns, later))) = (message.asked_ns(), earliest)
-            && acked_ns < asked_ns
-        {
-            let pair = [later.clone(), entry.value.clone()];
-            anomalies.push(LogAnomaly::RealTime { pair, log: reference });
-        }
-        if let Some(acked_ns) = message.acked_ns()
-            && earliest.is_none_or(|(known, _)| acked_ns < known)
-        {
-            earliest = Some((acked_ns, &entry.value));
-        }
-    }
-}
-
-fn losses(
-    facts: &Logs,
-    topic: &Topic,
-    log: &LogIndex,
-    judged: &mut LogFindings,
-    anomalies: &mut Vec<LogAnomaly>,
-) {
-    let Some(reference) = log.final_op else { return };
-    let missing = topic.messages.iter().filter_map(|(value, message)| {
-        let acked = message.acked().filter(|op| log.misses(value, op.end_ns()))?;
-        Some((acked.index, (acked, message)))
-    });
-    // Sorted, so that the first loss is reported.
-    for (acked, message) in missing.collect::<BTreeMap<_, _>>().into_values() {
-        if !log.would_show(message, acked.end_ns(), None) {
-            judged.unseen += 1;
-        } else if facts.excuses(acked.end_ns()) {
-            judged.excused += 1;
-        } else {
-            anomalies.push(LogAnomaly::Lost { op: acked.index, log: reference });
-        }
-    }
-}
-
-fn differences(facts: &Logs, topic: &Topic, judged: &mut LogFindings, anomalies: &mut Vec<LogAnomaly>) {
-    let Some(reference) = topic.reference else { return };
-    let none = Vec::new();
-    let longest = reference.entries().unwrap_or(&none);
-    for (node, op) in &topic.finals {
-        let entries = op.entries().unwrap_or(&none);
-        let is_limited = facts.limit == Some(longest.len()) && entries.len() == longest.len();
-        let [begin, skipped] = if is_limited { shifted([reference, op]) } else { [0, 0] };
-        // A node that lost the beginning of its log looks the same as one that shows a later part of it.
-        let only_one = longest[..begin].iter().chain(&entries[..skipped]);
-        let acked = |entry: &&Entry| {
-            topic.messages.get(&entry.value).is_some_and(|message| message.acked().is_some())
-        };
-        judged.unseen += only_one.filter(acked).count() as u64;
-        let (longest, entries) = (&longest[begin..], &entries[skipped..]);
-        let same = longest.iter().zip(entries).take_while(|(one, other)| one.value == other.value).count();
-        let late = || same == entries.len() && !facts.had_time(topic, begin + same, op.invoked_ns);
-        if same < longest.len() && !late() {
-            anomalies.push(LogAnomaly::Diverged {
-                node: (*node).to_owned(),
-                at: begin + same,
-                here: entries.get(same).map(|entry| entry.value.clone()),
-                there: longest[same].value.clone(),
-                ops: [op.index, reference.index],
-            });
-        }
-    }
-}
-
-fn subscriber(
-    facts: &Logs,
-    topic: &Topic,
-    subscription: &Subscription,
-    log: &LogIndex,
-    anomalies: &mut Vec<LogAnomaly>,
-) {
-    let mut seen: FastMap<&Value, u64> = FastMap::default();
-    let all: FastSet<&Value> = subscription.deliveries.iter().map(|delivery| &delivery.entry.value).collect();
-    let mut sequence = SequenceCheck::new(log);
-    for delivery in &subscription.deliveries {
-        let value = &delivery.entry.value;
-        if let Some(first) = seen.insert(value, delivery.index) {
-            anomalies
-                .push(LogAnomaly::SentTwice { value: value.clone(), deliveries: [first, delivery.index] });
-            continue;
-        }
-        let known = topic.messages.get(value);
-        let known = known.filter(|message| message.asked_ns().is_some_and(|ns| ns <= delivery.time_ns));
-        let Some(message) = known else {
-            anomalies.push(LogAnomaly::FromNowhere { value: value.clone(), event: delivery.index });
-            continue;
-        };
-        let Some(reference) = log.final_op else { continue };
-        if log.misses(value, delivery.time_ns)
-            && log.would_show(message, delivery.time_ns, None)
-            && facts.must_last(delivery.time_ns)
-        {
-            anomalies.push(LogAnomaly::Vanished {
-                value: value.clone(),
-                event: delivery.index,
-                log: reference,
-            });
-        }
-        let step = sequence.step(value, delivery.index, |value| all.contains(value));
-        anomalies.extend(step.map(|step| match step {
-            StepError::Back(previous) => {
-                LogAnomaly::SentOutOfOrder { deliveries: [previous, delivery.index], log: reference }
+    /// Checks an answer, or the deliveries to a subscriber: contiguous, ordered, without duplicates, and only messages that are in
+    /// the log. Returns the furthest index of the log that it has. Linear in both.
+    fn sequence(&mut self, entries: impl Iterator<Item = (Event<'h>, &'h Entry)> + Clone) -> Option<usize> {
+        let all = LazyCell::new(|| entries.clone().map(|(_, entry)| &entry.value).collect::<FastSet<_>>());
+        let mut earlier: FastMap<&Value, Event> = FastMap::default();
+        // The last message, and the one furthest in the log; each with its index there.
+        let (mut last, mut furthest) = (None, None);
+        for (event, Entry { value, .. }) in entries.clone() {
+            let (now, shown_ns) = (Seen { value, event }, event.end_ns());
+            if let Some(event) = earlier.insert(value, event) {
+                self.add(LogAnomaly::Twice([Seen { value, event }, now]));
+                continue;
             }
-            StepError::Over(previous, missing) => LogAnomaly::SentWithGap {
-                missing: missing.clone(),
-                deliveries: [previous, delivery.index],
-                log: reference,
-            },
-        }));
+            let message = self.topic.message(value);
+            if !message.is_asked_by(shown_ns) {
+                self.add(LogAnomaly::FromNowhere(now));
+                continue;
+            }
+            if self.topic.reference.is_none_or(|log| log.index == event.index()) {
+                continue;
+            }
+            if self.log.misses(value, shown_ns)
+                && self.log.would_show(message, shown_ns, event.op())
+                && self.facts.must_last(shown_ns)
+            {
+                self.add(LogAnomaly::Vanished(now));
+            }
+            let Some(&at) = self.log.at.get(value).filter(|_| !self.log.repeated.contains(value)) else {
+                continue;
+            };
+            if let Some((_, before)) = last.replace((at, now)).filter(|(place, _)| at < *place) {
+                self.add(LogAnomaly::Reordered([before, now]));
+            }
+            let (far, before) = *furthest.get_or_insert((at, now));
+            if at > far {
+                furthest = Some((at, now));
+                let mut between = self.log.entries[far + 1..at].iter().map(|entry| &entry.value);
+                if let Some(missing) = between.find(|value| !all.contains(value)) {
+                    self.add(LogAnomaly::Gap { pair: [before, now], missing });
+                }
+            }
+        }
+        furthest.map(|(place, _)| place)
     }
-    let furthest = sequence.furthest.map(|(place, _)| place);
-    ends(facts, topic, subscription, log, (furthest, &all), anomalies);
-}
 
-/// Checks the start and the end of a subscription: messages sent after it was confirmed, up to the last one.
-fn ends(
-    facts: &Logs,
-    topic: &Topic,
-    subscription: &Subscription,
-    log: &LogIndex,
-    (furthest, sent): (Option<usize>, &FastSet<&Value>),
-    anomalies: &mut Vec<LogAnomaly>,
-) {
-    let (Some(op), Some(shown)) = (subscription.op, topic.reference) else { return };
-    let entries = log.entries;
-    let Some(confirmed_ns) = op.returned_ns() else { return };
-    let owed = |place: &usize| {
-        let value = &entries[*place].value;
-        let asked_ns = topic.messages.get(value).and_then(super::facts::Message::asked_ns);
-        !sent.contains(value) && asked_ns.is_some_and(|asked_ns| asked_ns > confirmed_ns)
-    };
-    let not_sent = |missed: usize, delivery| LogAnomaly::NotSent {
-        missing: entries[missed].value.clone(),
-        subscribe: op.index,
-        delivery,
-        log: shown.index,
-    };
-    let first =
-        subscription.deliveries.iter().find_map(|first| Some((first, log.at.get(&first.entry.value)?)));
-    if let Some((first, place)) = first
-        && let Some(missed) = (0..*place).find(owed)
-    {
-        anomalies.push(not_sent(missed, Some(first.index)));
+    /// Checks that messages and offsets correspond one to one.
+    fn offsets(&mut self) {
+        let mut by_offset: FastMap<u64, Seen> = FastMap::default();
+        let mut by_value: FastMap<&Value, (u64, Seen)> = FastMap::default();
+        // The positions of a watcher need not be offsets, and several messages may have the same.
+        let has_offsets =
+            |subscription: &&Subscription| subscription.op.is_none_or(|op| Watch::of(op.input()).is_none());
+        let sent = self.topic.subscriptions.values().filter(has_offsets).flat_map(sent);
+        for (event, entry) in self.topic.answers.iter().copied().flat_map(shown).chain(sent) {
+            let Some(offset) = entry.offset else { continue };
+            let now = Seen { value: &entry.value, event };
+            let first = *by_offset.entry(offset).or_insert(now);
+            if first.value != now.value {
+                self.add(LogAnomaly::OneOffset { offset, pair: [first, now] });
+                continue;
+            }
+            let (known, first) = *by_value.entry(now.value).or_insert((offset, now));
+            // Within one answer this is a duplicate and reported as such.
+            if known != offset && first.event.index() != event.index() {
+                self.add(LogAnomaly::TwoOffsets { offsets: [known, offset], pair: [first, now] });
+            }
+        }
     }
-    let lasted = facts.settled && subscription.ended_ns.is_none();
-    let restarted = facts.history.restarted_between(subscription.node(), confirmed_ns, u64::MAX);
-    if lasted && !restarted {
-        let from = furthest.map_or(0, |place| place + 1);
-        if let Some(missed) = (from..entries.len()).find(owed)
-            && facts.had_time(topic, missed, shown.invoked_ns)
+
+    /// Checks that a message acknowledged before another was sent precedes it. Goes backwards through the log and keeps the
+    /// earliest acknowledgement of all later entries. For duplicates the first occurrence counts.
+    fn real_time(&mut self) {
+        let mut earliest: Option<(u64, &Value)> = None;
+        for (place, Entry { value, .. }) in self.log.entries.iter().enumerate().rev() {
+            if self.log.at.get(value) != Some(&place) {
+                continue;
+            }
+            let message = self.topic.message(value);
+            if let Some((_, later)) = earliest.filter(|(acked_ns, _)| message.is_asked_after(*acked_ns)) {
+                self.add(LogAnomaly::RealTime([later, value]));
+            }
+            if let Some(acked_ns) = message.acked_ns()
+                && earliest.is_none_or(|(known, _)| acked_ns < known)
+            {
+                earliest = Some((acked_ns, value));
+            }
+        }
+    }
+
+    fn losses(&mut self) {
+        let Some(log) = self.topic.reference else { return };
+        let missing = self.topic.messages.iter().filter_map(|(value, message)| {
+            let acked = message.acked().filter(|op| self.log.misses(value, op.end_ns()))?;
+            Some((acked.index, (acked, message)))
+        });
+        // Sorted, so that the first loss is reported.
+        for (op, message) in missing.collect::<BTreeMap<_, _>>().into_values() {
+            if !self.log.would_show(message, op.end_ns(), None) {
+                self.judged.unseen += 1;
+            } else if self.facts.excuses(op.end_ns()) {
+                self.judged.excused += 1;
+            } else {
+                self.add(LogAnomaly::Lost { op, log });
+            }
+        }
+    }
+
+    fn differences(&mut self) {
+        let (facts, topic, longest) = (self.facts, self.topic, self.log.entries);
+        let Some(log) = topic.reference else { return };
+        for &op in topic.finals.values() {
+            let entries = op.shown_entries();
+            let is_limited = facts.limit == Some(longest.len()) && entries.len() == longest.len();
+            let [begin, skipped] = if is_limited { shifted([log, op]) } else { [0, 0] };
+            // A node that lost the beginning of its log looks the same as one that shows a later part of it.
+            let only_one = longest[..begin].iter().chain(&entries[..skipped]);
+            let acked = only_one.filter_map(|entry| topic.message(&entry.value).acked());
+            self.judged.unseen += acked.count() as u64;
+            let (longest, entries) = (&longest[begin..], &entries[skipped..]);
+            let same =
+                longest.iter().zip(entries).take_while(|(one, other)| one.value == other.value).count();
+            let (at, here) = (begin + same, entries.get(same).map(|entry| &entry.value));
+            if same < longest.len() && (here.is_some() || facts.had_time(topic, at, op.invoked_ns)) {
+                self.add(LogAnomaly::Diverged { op, log, at, here, there: &longest[same].value });
+            }
+        }
+    }
+
+    fn silences(&mut self) {
+        for (node, op) in &self.topic.silent {
+            // A node need not know a topic without messages. One with a damaged file may refuse to run.
+            if self.topic.acked().next().is_some() && !self.facts.history.may_stay_away(node) {
+                self.add(LogAnomaly::Silent(op));
+            }
+        }
+    }
+
+    /// Checks the start and the end of a subscription: messages sent after it was confirmed, up to the last one.
+    fn ends(&mut self, subscription: &Subscription<'h>, furthest: Option<usize>) {
+        let (facts, topic, entries) = (self.facts, self.topic, self.log.entries);
+        let (Some(subscribe), Some(log)) = (subscription.op, topic.reference) else { return };
+        let Some(confirmed_ns) = subscribe.returned_ns() else { return };
+        let sent: FastSet<&Value> = sent(subscription).map(|(_, entry)| &entry.value).collect();
+        let owed = |place: &usize| {
+            let value = &entries[*place].value;
+            !sent.contains(value) && topic.message(value).is_asked_after(confirmed_ns)
+        };
+        let not_sent =
+            |missed: usize, first| LogAnomaly::NotSent { missing: &entries[missed].value, subscribe, first };
+        let mut deliveries = subscription.deliveries.iter().copied();
+        let first = deliveries.find_map(|first| Some((first, *self.log.at.get(&first.entry.value)?)));
+        if let Some((first, place)) = first
+            && let Some(missed) = (0..place).find(owed)
         {
-            anomalies.push(not_sent(missed, None));
+            self.add(not_sent(missed, Some(first)));
+        }
+        if facts.settled
+            && subscription.lasted(facts.history, confirmed_ns)
+            && let Some(missed) = (furthest.map_or(0, |place| place + 1)..entries.len()).find(owed)
+            && facts.had_time(topic, missed, log.invoked_ns)
+        {
+            self.add(not_sent(missed, None));
         }
     }
 }

@@ -4,8 +4,9 @@
 //! maximum length, and either it is a common page size or the longest answers began at many different entries. They do not
 //! if the log stopped growing: then subscribers received nothing either.
 
-use super::facts::{Logs, Message, Topic};
+use super::facts::{Logs, Topic, values};
 use crate::Setup;
+use crate::sequences::Message;
 use histories::history::hash::FastSet;
 use histories::history::{Op, Value};
 
@@ -29,7 +30,7 @@ pub struct Window {
 
 impl Window {
     pub fn of(topic: &Topic, answer: &Op) -> Self {
-        let shown = || answer.shown_entries().iter().filter_map(|entry| topic.messages.get(&entry.value));
+        let shown = || values(answer).map(|value| topic.message(value));
         Window {
             acked_ns: shown().filter_map(Message::acked_ns).min().unwrap_or(u64::MAX),
             asked_ns: shown().filter_map(Message::asked_ns).max().unwrap_or_default(),
@@ -44,18 +45,18 @@ impl Window {
     /// Whether a message comes after the first entry. If an answer of the same length had it, this one must: later
     /// answers begin at the same entry or at a later one.
     pub fn is_after_first(&self, message: &Message) -> bool {
-        message.asked_ns().is_some_and(|asked_ns| self.acked_ns < asked_ns)
+        message.is_asked_after(self.acked_ns)
     }
 }
 
 /// How many entries at the beginning of each answer are not in the other, because it begins later in the log.
 pub fn shifted([one, other]: [&Op; 2]) -> [usize; 2] {
     let place = |op: &Op, of: &Op| {
-        let later: FastSet<&Value> = of.shown_entries().iter().map(|entry| &entry.value).collect();
-        let first = &of.shown_entries().first()?.value;
-        let place = op.shown_entries().iter().position(|entry| entry.value == *first)?;
+        let later: FastSet<&Value> = values(of).collect();
+        let first = values(of).next()?;
+        let place = values(op).position(|value| value == first)?;
         // Otherwise the order differs.
-        let is_later = !op.shown_entries()[..place].iter().any(|entry| later.contains(&entry.value));
+        let is_later = !values(op).take(place).any(|value| later.contains(value));
         is_later.then_some(place)
     };
     match (place(one, other), place(other, one)) {

@@ -77,21 +77,16 @@ pub static LOG: Check = Check {
         }
         let history = facts.history;
         let judge::LogFindings { found, excused, unseen } = judge::judge(&facts);
-        let acked = facts.topics.iter().flat_map(|topic| topic.messages.values());
-        let acked = acked.filter(|message| message.acked_ns().is_some()).count() as u64;
-        let subscriptions = facts.topics.iter().flat_map(|topic| topic.subscriptions.values());
-        let deliveries: usize = subscriptions.map(|subscription| subscription.deliveries.len()).sum();
+        let acked = facts.topics.iter().flat_map(Topic::acked).count() as u64;
         let evidence = counts([
             ("topics", facts.topics.len() as u64),
             ("acknowledged", acked),
             ("answers", facts.topics.iter().map(|topic| topic.answers.len() as u64).sum()),
-            ("deliveries", deliveries as u64),
+            ("deliveries", facts.topics.iter().flat_map(Topic::deliveries).count() as u64),
         ]);
         let unfinished = history.unfinished().or_else(|| limit::reason(&facts, unseen, run.setup));
         // Losses show only in the final logs.
-        let is_unseen = |topic: &Topic| {
-            topic.finals.is_empty() && topic.messages.values().any(|message| message.acked().is_some())
-        };
+        let is_unseen = |topic: &Topic| topic.finals.is_empty() && topic.acked().next().is_some();
         let unknown = match acked {
             0 => Some("no message was acknowledged; `harness try` shows what a node answers to one"),
             _ if facts.misread.is_some() => facts.misread.as_deref(),
@@ -127,7 +122,7 @@ fn stats(facts: &Logs) -> Map<String, Json> {
         stats.insert("only_order_differs".into(), true.into());
     }
     let (mut stamped, mut backwards, mut most) = (0_u64, 0_u64, 0.0_f64);
-    for entries in facts.topics.iter().filter_map(Topic::log) {
+    for entries in facts.topics.iter().map(Topic::log) {
         let mut newest = f64::MIN;
         for ts in entries.iter().filter_map(|entry| entry.ts) {
             stamped += 1;

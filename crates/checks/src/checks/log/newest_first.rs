@@ -47,7 +47,6 @@ fn rises(topic: &Topic, [first, then]: [&Entry; 2]) -> bool {
     if let Some((first, then)) = first.offset.zip(then.offset) {
         return first < then;
     }
-    let acked_ns = topic.messages.get(&first.value).and_then(|message| message.acked_ns());
-    let asked_ns = topic.messages.get(&then.value).and_then(|message| message.asked_ns());
-    acked_ns.zip(asked_ns).is_some_and(|(acked_ns, asked_ns)| acked_ns < asked_ns)
+    let acked_ns = topic.message(&first.value).acked_ns();
+    acked_ns.is_some_and(|acked_ns| topic.message(&then.value).is_asked_after(acked_ns))
 }

@@ -1,6 +1,6 @@
 //! Which of two nodes, the sender or the receiver, has two entries in the wrong order.
 
-use super::facts::{Logs, Topic};
+use super::facts::{Logs, Topic, values};
 use crate::causes::Cause;
 use crate::causes::timeline::was_received;
 use histories::history::hash::FastSet;
@@ -11,8 +11,7 @@ use histories::history::{Op, Value};
 /// alone has them so, unless it numbered them so. Otherwise the receiver is, if they arrived in the sender's order.
 pub fn swapped(facts: &Logs, topic: &Topic, answer: &Op, [first, then]: [&Value; 2]) -> Cause {
     let is_in_order = |op: &Op, pair: [&Value; 2]| {
-        let [one, other] =
-            pair.map(|value| op.shown_entries().iter().position(|entry| entry.value == *value));
+        let [one, other] = pair.map(|value| values(op).position(|shown| shown == value));
         one.zip(other).is_some_and(|(one, other)| one < other)
     };
     let find = || {
@@ -22,7 +21,7 @@ pub fn swapped(facts: &Logs, topic: &Topic, answer: &Op, [first, then]: [&Value;
         let from = &*one.from;
         // A retry or another leader may change a message's position.
         let is_plain = |value: &&Value| {
-            topic.messages.get(value).is_some_and(|message| message.taken().count() == 1)
+            topic.message(value).taken().count() == 1
                 && all.of(value).iter().all(|sent| &*sent.from == from || &*sent.to == from)
         };
         let holds = [first, then].iter().all(is_plain)
@@ -79,8 +78,8 @@ pub fn any_swapped(facts: &Logs, topic: &Topic, answers: [&Op; 2]) -> Cause {
 /// Whether two final logs have messages in different orders.
 pub fn orders_differ(topic: &Topic) -> bool {
     fn common<'h>(op: &'h Op, other: &Op) -> Vec<&'h Value> {
-        let mut theirs: FastSet<&Value> = other.shown_entries().iter().map(|entry| &entry.value).collect();
-        op.shown_entries().iter().map(|entry| &entry.value).filter(|value| theirs.remove(value)).collect()
+        let mut theirs: FastSet<&Value> = values(other).collect();
+        values(op).filter(|value| theirs.remove(value)).collect()
     }
     topic.reference.is_some_and(|log| topic.finals.values().any(|op| common(op, log) != common(log, op)))
 }

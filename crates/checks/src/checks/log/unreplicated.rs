@@ -42,7 +42,7 @@ pub fn unseen(history: &History) -> Option<String> {
 }
 
 /// Finds them only in runs that promise copies.
-pub fn find(facts: &Logs) -> Vec<LogViolation> {
+pub fn find<'h>(facts: &'h Logs) -> Vec<LogViolation<'h>> {
     let (history, contract) = (facts.history, &facts.history.contract);
     if !is_promised(history) {
         return Vec::new();
@@ -56,13 +56,13 @@ pub fn find(facts: &Logs) -> Vec<LogViolation> {
         let is_known = |sent: &SentWrite| sent_ns > op.end_ns() || sent.answer.is_some();
         back_ns > op.end_ns() && sent_by_node(history, op).any(is_known)
     };
-    let topics = facts.topics.iter().enumerate();
-    let messages = topics.flat_map(|(at, topic)| topic.messages.values().map(move |message| (at, message)));
+    let messages =
+        facts.topics.iter().flat_map(|topic| topic.messages.values().map(move |message| (topic, message)));
     let found = messages.filter_map(|(topic, message)| {
         let acked = message.acked().filter(|op| !history.asked_first.contains_key(&op.index))?;
         // Another request may have replicated it.
         let is_only = message.ops.iter().all(|op| op.index == acked.index || op.invoked_ns > acked.end_ns());
-        let anomaly = LogAnomaly::Unreplicated { op: acked.index };
+        let anomaly = LogAnomaly::Unreplicated(acked);
         (is_only && is_early(acked)).then_some(LogViolation { topic, anomaly })
     });
     found.collect()

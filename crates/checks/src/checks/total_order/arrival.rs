@@ -13,7 +13,7 @@ pub(super) fn brought<'h>(
     let Some(all) = facts.history.sent.as_ref() else { return Vec::new() };
     let started_ns =
         facts.history.lives.get(node).and_then(|lives| lives.get(life)).map(|life| life.started_ns);
-    let mut sent = all.brought(&facts.messages[message].ops[0].value, node);
+    let mut sent = all.brought(facts.value(message), node);
     sent.retain(|sent| life == 0 || all.earliest_arrival(sent) >= started_ns.unwrap_or_default());
     sent
 }

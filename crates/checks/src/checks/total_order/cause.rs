@@ -23,13 +23,10 @@ const SYSTEMATIC: usize = 5;
 /// A fault that begins within this time of the last delivery of a process may have stopped it, ns.
 const STOPPED_WITHIN_NS: u64 = 200_000_000;
 
-impl OrderViolation {
+impl OrderViolation<'_> {
     pub(super) fn cause(&self, facts: &Broadcasts) -> Cause {
         match *self {
-            Self::Unknown { delivery } => {
-                let text = facts.history.delivery(delivery).map(|delivery| delivery.entry.value.plain());
-                text.map_or_else(Cause::none, |text| explain_unknown_text(facts, &text))
-            }
+            Self::Unknown(delivery) => explain_unknown_text(facts, &delivery.entry.value.plain()),
             Self::Order { first, then, here, there } => {
                 // Not applicable to a process that waits for others before delivering its own messages.
                 let own = |id, process: ProcessId| {
@@ -52,16 +49,15 @@ impl OrderViolation {
             | Self::Missing { message: missing, lacks, .. }
             | Self::OwnMissing { message: missing, process: lacks } => {
                 let sequence = &facts.sequences[lacks];
-                let node = sequence.node;
-                let own = |id: MessageId| facts.messages[id].ops[0].node.as_deref() == Some(node);
+                let (node, value) = (sequence.node, facts.value(missing));
+                let own = |id: MessageId| facts.sender(id) == Some(node);
                 // A node that prints its own messages in the recognised form only announces what it sends.
                 let echoes = own(missing) && sequence.items.iter().any(|(id, _)| own(*id));
                 Cause::when(facts.history.deliveries.is_empty(), || {
                     "No delivery was seen of any node: each must be printed on standard output, and flushed after each line.".to_owned()
                 })
                 .or(|| {
-                    let message = &facts.messages[missing].ops[0].value;
-                    let line = misread::unmatched_line(facts.history, node, message).filter(|_| !echoes);
+                    let line = misread::unmatched_line(facts.history, node, value).filter(|_| !echoes);
                     Cause::of(line, |line| {
                         format!("{node} also printed `{line}`, which `deliver` of the protocol file does not fit.")
                     })
@@ -73,11 +69,10 @@ impl OrderViolation {
                 })
                 .or(|| match own(missing) {
                     true if matches!(self, Self::OwnMissing { .. }) => {
-                        sent_to_few(facts.history, &facts.messages[missing].ops[0].value, node)
+                        sent_to_few(facts.history, value, node)
                     }
                     true => Cause::none(),
                     false => {
-                        let value = &facts.messages[missing].ops[0].value;
                         let others = sequence.items.iter().filter(|(id, _)| !own(*id));
                         let others = others.map(|(_, delivery)| &delivery.entry.value);
                         sent_less(facts.history, value, node, others)
@@ -89,9 +84,7 @@ impl OrderViolation {
                     }
                 })
             }
-            Self::Repeated { again, .. } => {
-                facts.history.delivery(again).map_or_else(Cause::none, |again| why_twice(facts, again))
-            }
+            Self::Repeated([_, again]) => why_twice(facts, again),
             Self::Fifo { first: late, then, process } | Self::Causal { cause: late, then, process, .. } => {
                 let is_fifo = matches!(self, Self::Fifo { .. });
                 let by_sender = if is_fifo { sent_out_of_order(facts, late, then) } else { Cause::none() };
@@ -153,7 +146,7 @@ fn both_had_both(facts: &Broadcasts, processes: [ProcessId; 2], messages: [Messa
 fn why_twice(facts: &Broadcasts, again: &Delivery) -> Cause {
     let here = || facts.sequences.iter().filter(|sequence| *sequence.node == *again.node);
     let repeated = here().flat_map(|sequence| &sequence.repeated);
-    let repeated: FastSet<&Value> = repeated.map(|(first, _)| &first.entry.value).collect();
+    let repeated: FastSet<&Value> = repeated.map(|[first, _]| &first.entry.value).collect();
     let once = here().flat_map(|sequence| &sequence.items).map(|(_, delivery)| &delivery.entry.value);
     let once = once.filter(|value| !repeated.contains(value));
     sent_again(facts.history, &again.entry.value, &again.node, once)
@@ -212,7 +205,7 @@ fn came_to_relay(facts: &Broadcasts, message: MessageId, relayed: &SentWrite) ->
     let (history, relay) = (facts.history, &*relayed.from);
     let all = history.sent.as_ref().filter(|_| !facts.is_own(message, relay));
     let came = all.and_then(|all| {
-        let sent = all.brought(&facts.messages[message].ops[0].value, relay).into_iter();
+        let sent = all.brought(facts.value(message), relay).into_iter();
         let came = sent.filter(|sent| !sent.lost).filter_map(|sent| Some((all.arrival(sent)?, sent)));
         came.min_by_key(|(came_ns, _)| *came_ns).filter(|(came_ns, _)| *came_ns <= relayed.time)
     });
@@ -253,7 +246,7 @@ fn stopped_before(facts: &Broadcasts, process: ProcessId, missing: MessageId) ->
 fn swapped_before(facts: &Broadcasts, late: MessageId, then: MessageId, node: &str) -> String {
     let Some(all) = &facts.history.sent else { return String::new() };
     let came = |message: MessageId, to: &str| {
-        let sent = all.brought(&facts.messages[message].ops[0].value, to).into_iter().find(|sent| !sent.lost);
+        let sent = all.brought(facts.value(message), to).into_iter().find(|sent| !sent.lost);
         sent.map(|sent| all.earliest_arrival(sent))
     };
     let here = came(late, node).zip(came(then, node)).filter(|(late_ns, then_ns)| then_ns < late_ns);

@@ -53,7 +53,7 @@ pub fn delivered_alone(facts: &Broadcasts, process: ProcessId, message: MessageI
     let node = facts.sequences[process].node;
     let waited = || {
         let all = facts.history.all_sent().filter(|_| facts.is_own(message, node))?;
-        let sent_ns = all.first_from(&facts.messages[message].ops[0].value, node)?.time;
+        let sent_ns = all.first_from(facts.value(message), node)?.time;
         let span = sent_ns..facts.delivery_of(process, message)?.time_ns;
         let is_silent = |other: &String| {
             let pieces = all.pieces(other, node);
@@ -92,7 +92,7 @@ fn against_its_sender(facts: &Broadcasts, process: ProcessId, message: MessageId
     Cause::of(skipped, |earlier| {
         let sender = match facts.is_own(message, node) {
             true => "it",
-            false => facts.messages[message].ops[0].node.as_deref().unwrap_or("?"),
+            false => facts.sender(message).unwrap_or("?"),
         };
         let (message, earlier) = (facts.name(message), facts.name(earlier));
         format!("{node} delivered {message} before {earlier}, though {sender} had sent {earlier} first.")
@@ -112,7 +112,7 @@ pub fn waits_for_others(facts: &Broadcasts, process: ProcessId) -> bool {
 fn was_answered(facts: &Broadcasts, process: ProcessId, message: MessageId) -> Option<bool> {
     let (all, node) = (facts.history.all_sent()?, facts.sequences[process].node);
     let delivered_ns = facts.delivery_of(process, message)?.time_ns;
-    let sent_ns = all.first_from(&facts.messages[message].ops[0].value, node)?.time;
+    let sent_ns = all.first_from(facts.value(message), node)?.time;
     let others = facts.history.contract.nodes.iter().filter(|other| *other != node);
     let answers = others.map(|other| {
         let pieces = all.pieces(other, node)?;

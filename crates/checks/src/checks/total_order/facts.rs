@@ -3,34 +3,14 @@
 use std::collections::BTreeMap;
 
 use super::away::{Absences, PeerDelivery, away};
+use crate::sequences::{Message, is_settled};
 use histories::history::hash::{FastMap, FastSet};
-use histories::history::{Delivery, History, Op, Outcome, Phase, Value};
+use histories::history::{Delivery, History, Op, Phase, Value};
 
 /// Index into [`Broadcasts::messages`].
 pub type MessageId = usize;
 /// Index into [`Broadcasts::sequences`]. A process is one life of a node.
 pub type ProcessId = usize;
-
-/// A message that a client asked a node to send.
-pub struct Message<'h> {
-    /// The requests; more than one if a client retried after an unknown outcome.
-    pub ops: Vec<&'h Op>,
-}
-
-impl<'h> Message<'h> {
-    /// The request, if there was only one and it succeeded.
-    pub fn sent(&self) -> Option<&'h Op> {
-        match self.ops[..] {
-            [op] if op.is_ok() => Some(op),
-            _ => None,
-        }
-    }
-
-    /// When the message can first have been sent, ns; `None` if all requests failed.
-    pub fn asked_ns(&self) -> Option<u64> {
-        self.ops.iter().filter(|op| op.outcome != Outcome::Fail).map(|op| op.invoked_ns).min()
-    }
-}
 
 /// What one process sent and delivered.
 #[derive(Default)]
@@ -49,7 +29,7 @@ pub struct Sequence<'h> {
     /// Deliveries of unknown messages.
     pub unknown: Vec<&'h Delivery>,
     /// Repeated deliveries: (first, repeated).
-    pub repeated: Vec<(&'h Delivery, &'h Delivery)>,
+    pub repeated: Vec<[&'h Delivery; 2]>,
     /// Whether the process ran from the first start to the end.
     pub correct: bool,
     /// Whether the process ran at the end.
@@ -83,10 +63,8 @@ impl Sequence<'_> {
     }
 
     /// Number of removals before the delivery at `place`.
-    pub fn removals_before(&self, place: usize) -> usize {
-        self.items
-            .get(place)
-            .map_or(0, |(_, delivery)| self.removed.partition_point(|index| *index < delivery.index))
+    fn removals_before(&self, place: usize) -> usize {
+        self.removed.partition_point(|index| *index < self.items[place].1.index)
     }
 
     /// Whether it delivered a message that it was given after `op`.
@@ -129,14 +107,11 @@ impl<'h> Broadcasts<'h> {
         let mut by_value: FastMap<&Value, MessageId> = FastMap::default();
         for op in history.ops.iter().filter(|op| &*op.f == "broadcast") {
             let id = *by_value.entry(&op.value).or_insert_with(|| {
-                messages.push(Message { ops: Vec::new() });
+                messages.push(Message::default());
                 messages.len() - 1
             });
             messages[id].ops.push(op);
         }
-        let settled = history.phase_began_ns(Phase::Settle).is_some()
-            && (history.phase_began_ns(Phase::Done).is_some() || history.converged_ms.is_some())
-            && history.unfinished().is_none();
         let settle_ns = history.phase_began_ns(Phase::Settle).unwrap_or_default();
         let done_ns = history.phase_began_ns(Phase::Done).unwrap_or(u64::MAX);
         let in_time_ns = settle_ns + done_ns.saturating_sub(settle_ns) / 2;
@@ -144,7 +119,7 @@ impl<'h> Broadcasts<'h> {
             history,
             messages,
             sequences: Vec::new(),
-            settled,
+            settled: is_settled(history),
             in_time_ns,
             whole: true,
             hides_own: false,
@@ -169,7 +144,7 @@ impl<'h> Broadcasts<'h> {
             let message = *by_value.get(&delivery.entry.value)?;
             Some(PeerDelivery {
                 node: &delivery.node,
-                sender: self.messages[message].ops[0].node.as_deref()?,
+                sender: self.sender(message)?,
                 asked_ns: self.messages[message].asked_ns()?,
                 delivered_ns: delivery.time_ns,
             })
@@ -209,7 +184,7 @@ impl<'h> Broadcasts<'h> {
                     continue;
                 };
                 match sequence.place.get(&id) {
-                    Some(first) => sequence.repeated.push((sequence.items[*first].1, delivery)),
+                    Some(first) => sequence.repeated.push([sequence.items[*first].1, delivery]),
                     None => {
                         sequence.place.insert(id, sequence.items.len());
                         sequence.items.push((id, delivery));
@@ -250,11 +225,10 @@ impl<'h> Broadcasts<'h> {
 
     /// Whether two processes showed messages of the same two senders: without that there is no order to compare.
     pub fn shows_an_order(&self) -> bool {
-        let sender = |id: &MessageId| self.messages[*id].ops[0].node.as_deref();
         let mut pairs = (0..self.sequences.len()).flat_map(|one| (0..one).map(move |other| (one, other)));
         pairs.any(|(one, other)| {
             let (one, other) = (&self.sequences[one].place, &self.sequences[other].place);
-            let mut senders = one.keys().filter(|id| other.contains_key(id)).map(sender);
+            let mut senders = one.keys().filter(|id| other.contains_key(id)).map(|id| self.sender(*id));
             senders.next().is_some_and(|first| senders.any(|next| next != first))
         })
     }
@@ -325,10 +299,10 @@ impl<'h> Broadcasts<'h> {
         let mut asked: Vec<(u64, MessageId)> =
             (0..self.messages.len()).filter_map(|id| Some((self.messages[id].asked_ns()?, id))).collect();
         asked.sort_unstable();
-        let node = |id: MessageId| self.messages[id].ops[0].node.as_deref();
         let overlap = |pair: &&[(u64, MessageId)]| {
             let (earlier, (later_ns, later)) = (pair[0].1, pair[1]);
-            first.get(&earlier).is_none_or(|seen_ns| *seen_ns > later_ns) && node(earlier) != node(later)
+            first.get(&earlier).is_none_or(|seen_ns| *seen_ns > later_ns)
+                && self.sender(earlier) != self.sender(later)
         };
         asked.windows(2).filter(overlap).count() as u64
     }
@@ -337,14 +311,11 @@ impl<'h> Broadcasts<'h> {
     pub fn excused(&self) -> u64 {
         let delivered: FastSet<MessageId> =
             self.sequences.iter().flat_map(|sequence| sequence.items.iter().map(|(id, _)| *id)).collect();
-        let excused = (0..self.sequences.len()).filter(|process| {
-            let sequence = &self.sequences[*process];
-            sequence.correct && sequence.removable()
-        });
         let lacks = |process: ProcessId, id: MessageId| {
             !self.sequences[process].place.contains_key(&id) && self.shows(process, id)
         };
-        excused.map(|process| delivered.iter().filter(|id| lacks(process, **id)).count() as u64).sum()
+        let excused = self.sequences.iter().enumerate().filter(|(_, own)| own.correct && own.removable());
+        excused.map(|(process, _)| delivered.iter().filter(|id| lacks(process, **id)).count() as u64).sum()
     }
 
     /// Number of messages that were sent but never delivered, if the run had time to deliver them.
@@ -366,8 +337,17 @@ impl<'h> Broadcasts<'h> {
         self.sequences.iter().any(|sequence| sequence.place.contains_key(&id))
     }
 
+    pub fn value(&self, id: MessageId) -> &'h Value {
+        &self.messages[id].ops[0].value
+    }
+
+    /// The node that was first asked to send the message.
+    pub fn sender(&self, id: MessageId) -> Option<&'h str> {
+        self.messages[id].ops[0].node.as_deref()
+    }
+
     /// The message text, such as `m17`.
     pub fn name(&self, id: MessageId) -> String {
-        self.messages[id].ops[0].value.plain()
+        self.value(id).plain()
     }
 }

@@ -6,7 +6,7 @@ use super::violation::OrderViolation;
 use histories::history::Delivery;
 use histories::history::hash::{FastMap, FastSet};
 
-pub fn judge(facts: &Broadcasts, promised: OrderLevel) -> Vec<OrderViolation> {
+pub fn judge<'h>(facts: &Broadcasts<'h>, promised: OrderLevel) -> Vec<OrderViolation<'h>> {
     let mut found = Vec::new();
     for process in 0..facts.sequences.len() {
         integrity(facts, process, &mut found);
@@ -56,17 +56,13 @@ pub fn bound(facts: &Broadcasts, leader: ProcessId, follower: ProcessId) -> bool
     facts.history.contract.uniform || both_correct
 }
 
-fn integrity(facts: &Broadcasts, process: ProcessId, found: &mut Vec<OrderViolation>) {
+fn integrity<'h>(facts: &Broadcasts<'h>, process: ProcessId, found: &mut Vec<OrderViolation<'h>>) {
     let sequence = &facts.sequences[process];
-    found
-        .extend(sequence.unknown.iter().map(|delivery| OrderViolation::Unknown { delivery: delivery.index }));
-    for (first, again) in &sequence.repeated {
-        found.push(OrderViolation::Repeated { first: first.index, again: again.index });
-    }
-    for (id, delivery) in &sequence.items {
-        let asked = facts.messages[*id].asked_ns();
-        if asked.is_none_or(|asked_ns| delivery.time_ns < asked_ns) {
-            found.push(OrderViolation::Early { message: *id, delivery: delivery.index });
+    found.extend(sequence.unknown.iter().copied().map(OrderViolation::Unknown));
+    found.extend(sequence.repeated.iter().copied().map(OrderViolation::Repeated));
+    for &(message, delivery) in &sequence.items {
+        if !facts.messages[message].is_asked_by(delivery.time_ns) {
+            found.push(OrderViolation::Early { message, delivery });
         }
     }
 }
@@ -76,16 +72,11 @@ fn integrity(facts: &Broadcasts, process: ProcessId, found: &mut Vec<OrderViolat
 fn order(facts: &Broadcasts, leader: ProcessId, follower: ProcessId, found: &mut Vec<OrderViolation>) {
     let (one, other) = (&facts.sequences[leader], &facts.sequences[follower]);
     if leader < follower {
-        let shared = |id: &MessageId| one.place.contains_key(id) && other.place.contains_key(id);
-        let common: Vec<MessageId> = one.items.iter().map(|(id, _)| *id).filter(shared).collect();
-        for pair in common.windows(2) {
-            if other.place[&pair[0]] > other.place[&pair[1]] {
-                found.push(OrderViolation::Order {
-                    first: pair[0],
-                    then: pair[1],
-                    here: leader,
-                    there: follower,
-                });
+        let common: Vec<MessageId> =
+            one.items.iter().map(|(id, _)| *id).filter(|id| other.place.contains_key(id)).collect();
+        for &[first, then] in common.array_windows() {
+            if other.place[&first] > other.place[&then] {
+                found.push(OrderViolation::Order { first, then, here: leader, there: follower });
             }
         }
     }
@@ -98,13 +89,9 @@ fn gap(facts: &Broadcasts, leader: ProcessId, follower: ProcessId, found: &mut V
         return;
     }
     // A process that joined later starts with the first of its messages in the leader's order.
-    let begins = match other.begins_with_the_group() {
-        true => 0,
-        false => match one.items.iter().position(|(id, _)| other.place.contains_key(id)) {
-            Some(begins) => begins,
-            None => return,
-        },
-    };
+    let begins =
+        one.items.iter().position(|(id, _)| other.begins_with_the_group() || other.place.contains_key(id));
+    let Some(begins) = begins else { return };
     let last = one.items.iter().rposition(|(id, _)| other.place.contains_key(id)).unwrap_or(0);
     let mut missed = None;
     let mut before = None;
@@ -273,7 +260,7 @@ pub fn fifo(facts: &Broadcasts, process: ProcessId, found: &mut Vec<OrderViolati
 
 /// Checks that messages which a sender had delivered when it sent a message are delivered first everywhere. They are a
 /// prefix of the sender's sequence, so it is enough to track how much of that prefix this process has delivered.
-fn causal(facts: &Broadcasts, process: ProcessId, found: &mut Vec<OrderViolation>) {
+fn causal<'h>(facts: &Broadcasts<'h>, process: ProcessId, found: &mut Vec<OrderViolation<'h>>) {
     let here = &facts.sequences[process];
     for sender in facts.sequences.iter().filter(|sender| !std::ptr::eq(*sender, here)) {
         let mut known: Vec<(usize, usize, MessageId)> = Vec::new();
@@ -291,7 +278,7 @@ fn causal(facts: &Broadcasts, process: ProcessId, found: &mut Vec<OrderViolation
             }
             if done < before {
                 let (cause, delivery) = sender.items[done];
-                found.push(OrderViolation::Causal { cause, then: id, sender: delivery.index, process });
+                found.push(OrderViolation::Causal { cause, then: id, sender: delivery, process });
             }
         }
     }

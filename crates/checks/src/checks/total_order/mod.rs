@@ -58,7 +58,7 @@ use crate::facts::own_texts::WithoutOwnTexts;
 use crate::findings::messages::conclude;
 use crate::{Capability, Check, CheckResult, Run, Verdict};
 use facts::Broadcasts;
-pub use level::OrderLevel;
+use level::OrderLevel;
 pub use power::blamable;
 use violation::OrderViolation;
 
@@ -116,7 +116,7 @@ impl OrderLevel {
         let misread = misread.or_else(|| misread::partly_decoded(history));
         if misread.is_some() {
             // What seems to be missing may have been delivered.
-            found.retain(|violation| !violation.is_absence());
+            found.retain(|violation| violation.missed().is_none());
         }
         // Drops inconclusive violations; returns the reason if there were any.
         let mut leave_out = |proves_nothing: &dyn Fn(&OrderViolation) -> bool, why: &'static str| {
@@ -125,7 +125,9 @@ impl OrderLevel {
             (found.len() < all).then_some(why)
         };
         let unread = leave_out(
-            &|violation| history.contract.types_blindly && violation.is_of_nobody(),
+            &|violation| {
+                history.contract.types_blindly && matches!(violation, OrderViolation::OwnMissing { .. })
+            },
             "messages that nobody delivered may have been typed before the node's menu was there; with again = true in [ready] \
              of the protocol file, each is typed when the node asks for it",
         );

@@ -160,15 +160,14 @@ pub fn sent_out_of_order(facts: &Broadcasts, first: MessageId, then: MessageId) 
 
 /// If a process that delivered `then` before its cause `late` restores the order of each sender.
 pub fn holds_back_by_sender(facts: &Broadcasts, process: ProcessId, [late, then]: [MessageId; 2]) -> Cause {
-    let sender = |id: MessageId| facts.messages[id].ops[0].node.as_deref();
     let mut last = FastMap::default();
     let restored = facts.sequences[process].items.iter().filter(|(id, _)| {
         came(facts, *id, process)
-            .is_some_and(|ns| last.insert(sender(*id), ns).is_some_and(|before_ns| ns < before_ns))
+            .is_some_and(|ns| last.insert(facts.sender(*id), ns).is_some_and(|before_ns| ns < before_ns))
     });
     let (restored, mut unordered) = (restored.count(), Vec::new());
     judge::fifo(facts, process, &mut unordered);
-    let holds = sender(late) != sender(then)
+    let holds = facts.sender(late) != facts.sender(then)
         && restored >= SYSTEMATIC
         && unordered.is_empty()
         && silence(facts, [late, then], [process; 2]).is_none();

@@ -50,9 +50,7 @@ impl Broadcasts<'_> {
     pub fn waits_for(&self, here: &Sequence, restarted: &Sequence) -> bool {
         let lives = self.history.lives.get(restarted.node).map_or(&[][..], Vec::as_slice);
         let Some([before, life]) = lives.windows(2).nth(restarted.life.wrapping_sub(1)) else { return false };
-        let is_after = |since_ns: u64, id: MessageId| {
-            self.messages[id].asked_ns().is_some_and(|asked_ns| asked_ns > since_ns)
-        };
+        let is_after = |since_ns: u64, id: MessageId| self.messages[id].is_asked_after(since_ns);
         // A start is recorded shortly after it, when the process may have delivered something already.
         let is_ahead = |(id, _): &(MessageId, &Delivery)| {
             !here.place.contains_key(id) && is_after(before.ended_ns.unwrap_or_default(), *id)
@@ -66,8 +64,7 @@ impl Broadcasts<'_> {
     fn is_deaf(&self, sequence: &Sequence) -> bool {
         let own = |id: MessageId| self.is_own(id, sequence.node);
         let Some(started_ns) = self.history.last_restart(sequence.node, u64::MAX) else { return false };
-        let is_new =
-            |id: MessageId| self.messages[id].asked_ns().is_some_and(|asked_ns| asked_ns > started_ns);
+        let is_new = |id: MessageId| self.messages[id].is_asked_after(started_ns);
         let mut all = self.sequences.iter().flat_map(|other| &other.items);
         sequence.items.iter().all(|(id, _)| own(*id))
             && all.any(|(id, delivery)| !own(*id) && is_new(*id) && self.had_time(delivery))

@@ -5,16 +5,17 @@ use crate::Violation;
 use crate::findings::diagram::{DiagramEvent, space_time};
 use crate::findings::messages::MessageFinding;
 use crate::findings::text::{at, times};
-use histories::history::{Delivery, Op, Value};
+use crate::sequences::{Event, proof};
+use histories::history::{Delivery, Value};
 
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub enum OrderViolation {
+#[derive(Clone, Copy)]
+pub enum OrderViolation<'h> {
     /// A message was delivered that nobody sent.
-    Unknown { delivery: u64 },
+    Unknown(&'h Delivery),
     /// A message was delivered that certainly had not been sent yet.
-    Early { message: MessageId, delivery: u64 },
+    Early { message: MessageId, delivery: &'h Delivery },
     /// A process delivered a message twice.
-    Repeated { first: u64, again: u64 },
+    Repeated([&'h Delivery; 2]),
     /// `here` delivered `first` before `then`, `there` in the opposite order.
     Order { first: MessageId, then: MessageId, here: ProcessId, there: ProcessId },
     /// `had` delivered `missing` before `later`; `lacks` delivered only `later`.
@@ -27,38 +28,20 @@ pub enum OrderViolation {
     Fifo { first: MessageId, then: MessageId, process: ProcessId },
     /// The sender of `then` had delivered `cause` (in delivery `sender`) before it sent `then`; the process delivered
     /// `then` first.
-    Causal { cause: MessageId, then: MessageId, sender: u64, process: ProcessId },
+    Causal { cause: MessageId, then: MessageId, sender: &'h Delivery, process: ProcessId },
 }
 
-impl MessageFinding<Broadcasts<'_>> for OrderViolation {
+impl MessageFinding<Broadcasts<'_>> for OrderViolation<'_> {
     fn kind(&self) -> &'static str {
-        match self {
-            Self::Unknown { .. } | Self::Early { .. } => "from-nowhere",
-            Self::Repeated { .. } => "duplicate",
-            Self::Order { .. } => "order",
-            Self::Gap { .. } => "gap",
-            Self::Missing { .. } => "missing",
-            Self::OwnMissing { .. } => "own-message-missing",
-            Self::Fifo { .. } => "not-fifo",
-            Self::Causal { .. } => "not-causal",
-        }
+        self.rank().1
     }
 
     fn severity(&self) -> u8 {
-        match self {
-            Self::Unknown { .. } | Self::Early { .. } => 0,
-            Self::Repeated { .. } => 1,
-            Self::Order { .. } => 2,
-            Self::Fifo { .. } => 3,
-            Self::Causal { .. } => 4,
-            Self::Gap { .. } => 5,
-            Self::Missing { .. } => 6,
-            Self::OwnMissing { .. } => 7,
-        }
+        self.rank().0
     }
 
     fn moment(&self, facts: &Broadcasts) -> u64 {
-        self.events(facts).iter().map(|event| event.at).max().unwrap_or_default()
+        self.events(facts).into_iter().map(Event::began_ns).max().unwrap_or_default()
     }
 
     fn about(&self, facts: &Broadcasts) -> Vec<String> {
@@ -67,48 +50,59 @@ impl MessageFinding<Broadcasts<'_>> for OrderViolation {
 
     fn message<'f>(&'f self, facts: &'f Broadcasts) -> Option<&'f Value> {
         match *self {
-            Self::Unknown { delivery } | Self::Repeated { first: delivery, .. } => {
-                facts.history.delivery(delivery).map(|delivery| &delivery.entry.value)
-            }
+            Self::Unknown(delivery) | Self::Repeated([delivery, _]) => Some(&delivery.entry.value),
             Self::Early { message: id, .. }
             | Self::Missing { message: id, .. }
             | Self::OwnMissing { message: id, .. }
             | Self::Gap { missing: id, .. }
             | Self::Order { then: id, .. }
             | Self::Fifo { then: id, .. }
-            | Self::Causal { then: id, .. } => facts.messages[id].ops.first().map(|op| &op.value),
+            | Self::Causal { then: id, .. } => Some(facts.value(id)),
         }
     }
 
     fn to_violation(&self, facts: &Broadcasts) -> Violation {
         let events = self.events(facts);
-        let mut ops: Vec<u64> = self.deliveries(facts).iter().map(|delivery| delivery.index).collect();
-        ops.extend(self.sends(facts).iter().map(|op| op.index));
-        let ops = histories::sorted(ops);
         let message =
             facts.messages.iter().find(|message| Some(&message.ops[0].value) == self.message(facts));
-        let asked_ns = message.and_then(|message| message.asked_ns());
-        let from_ns = events.iter().map(|event| event.at).chain(asked_ns).min().unwrap_or_default();
         // A missing message may have been lost under any later fault.
         let to_ns = match self {
             Self::Missing { .. } | Self::OwnMissing { .. } => u64::MAX,
-            _ => events.iter().map(|event| event.at).max().unwrap_or_default(),
+            _ => self.moment(facts),
         };
+        let drawn: Vec<DiagramEvent> = events.iter().copied().map(drawn).collect();
         Violation {
+            kind: self.kind(),
             nodes: self.nodes(facts),
+            story: self.story(facts),
             cause: self.cause(facts),
-            ops,
-            faults: facts.history.faults_during(from_ns, to_ns),
-            diagram: (events.len() > 1).then(|| space_time(&[], &events).into()),
-            ..Violation::new(self.kind(), self.story(facts))
+            diagram: (drawn.len() > 1).then(|| space_time(&[], &drawn).into()),
+            ..proof(facts.history, &events, message, to_ns)
         }
     }
 }
 
-impl OrderViolation {
-    /// Whether the proof is a missing delivery, not an observed one.
-    pub fn is_absence(&self) -> bool {
-        self.missed().is_some()
+fn drawn(event: Event) -> DiagramEvent {
+    let label = match event {
+        Event::Op(op) => format!("sent {}", op.value.plain()),
+        Event::Delivery(delivery) => format!("got {}", delivery.entry.value.plain()),
+    };
+    DiagramEvent { place: event.node().unwrap_or("?").to_owned(), at: event.began_ns(), label }
+}
+
+impl<'h> OrderViolation<'h> {
+    /// Its severity and its kind.
+    fn rank(&self) -> (u8, &'static str) {
+        match self {
+            Self::Unknown(_) | Self::Early { .. } => (0, "from-nowhere"),
+            Self::Repeated(_) => (1, "duplicate"),
+            Self::Order { .. } => (2, "order"),
+            Self::Fifo { .. } => (3, "not-fifo"),
+            Self::Causal { .. } => (4, "not-causal"),
+            Self::Gap { .. } => (5, "gap"),
+            Self::Missing { .. } => (6, "missing"),
+            Self::OwnMissing { .. } => (7, "own-message-missing"),
+        }
     }
 
     /// The process that lacks a message, and the message.
@@ -121,21 +115,14 @@ impl OrderViolation {
         }
     }
 
-    /// Whether no process delivered the message, so the node may never have read it.
-    pub fn is_of_nobody(&self) -> bool {
-        matches!(self, Self::OwnMissing { .. })
-    }
-
+    /// The nodes at fault.
     fn nodes(&self, facts: &Broadcasts) -> Vec<String> {
-        let node = |process: &ProcessId| facts.sequences[*process].node.to_owned();
-        let of = |index: &u64| {
-            facts.history.delivery(*index).map_or_else(String::new, |delivery| delivery.node.to_string())
-        };
-        match self {
-            Self::Unknown { delivery } | Self::Early { delivery, .. } => vec![of(delivery)],
-            Self::Repeated { again, .. } => vec![of(again)],
+        let node = |process: ProcessId| facts.sequences[process].node.to_owned();
+        match *self {
+            Self::Unknown(delivery) | Self::Early { delivery, .. } | Self::Repeated([_, delivery]) => {
+                vec![delivery.node.to_string()]
+            }
             Self::Order { here, there, .. } => vec![node(here), node(there)],
-            // Only the node at fault.
             Self::Gap { lacks, .. } | Self::Missing { lacks, .. } => vec![node(lacks)],
             Self::OwnMissing { process, .. } | Self::Fifo { process, .. } | Self::Causal { process, .. } => {
                 vec![node(process)]
@@ -143,61 +130,35 @@ impl OrderViolation {
         }
     }
 
-    fn deliveries<'h>(&self, facts: &Broadcasts<'h>) -> Vec<&'h Delivery> {
-        let named = |index: u64| facts.history.delivery(index);
-        let delivery_of = |process, id| facts.delivery_of(process, id);
-        let all = match *self {
-            Self::Unknown { delivery } | Self::Early { delivery, .. } => vec![named(delivery)],
-            Self::Repeated { first, again } => vec![named(first), named(again)],
-            Self::Order { first, then, here, there } => vec![
-                delivery_of(here, first),
-                delivery_of(here, then),
-                delivery_of(there, then),
-                delivery_of(there, first),
-            ],
-            Self::Gap { missing, later, had, lacks } => {
-                vec![delivery_of(had, missing), delivery_of(had, later), delivery_of(lacks, later)]
+    /// Its proof: the requests to send some messages, and deliveries.
+    fn events(&self, facts: &Broadcasts<'h>) -> Vec<Event<'h>> {
+        let got = |process, id| facts.delivery_of(process, id);
+        let (sent, deliveries): (&[MessageId], &[_]) = match *self {
+            Self::Unknown(delivery) => (&[], &[Some(delivery)]),
+            Self::Early { message, delivery } => (&[message], &[Some(delivery)]),
+            Self::Repeated(deliveries) => (&[], &deliveries.map(Some)),
+            Self::Order { first, then, here, there } => {
+                (&[], &[got(here, first), got(here, then), got(there, then), got(there, first)])
             }
-            Self::Missing { message, had, .. } => vec![delivery_of(had, message)],
-            Self::OwnMissing { .. } => Vec::new(),
+            Self::Gap { missing, later, had, lacks } => {
+                (&[], &[got(had, missing), got(had, later), got(lacks, later)])
+            }
+            Self::Missing { message, had, .. } => (&[], &[got(had, message)]),
+            Self::OwnMissing { message, .. } => (&[message], &[]),
             Self::Fifo { first, then, process } => {
-                vec![delivery_of(process, then), delivery_of(process, first)]
+                (&[first, then], &[got(process, then), got(process, first)])
             }
             Self::Causal { cause, then, sender, process } => {
-                vec![named(sender), delivery_of(process, then), delivery_of(process, cause)]
+                (&[then], &[Some(sender), got(process, then), got(process, cause)])
             }
         };
-        all.into_iter().flatten().collect()
-    }
-
-    /// Send requests that are part of the proof.
-    fn sends<'h>(&self, facts: &Broadcasts<'h>) -> Vec<&'h Op> {
-        let messages = match *self {
-            Self::Early { message, .. } | Self::OwnMissing { message, .. } => vec![message],
-            Self::Fifo { first, then, .. } => vec![first, then],
-            Self::Causal { then, .. } => vec![then],
-            _ => Vec::new(),
-        };
-        messages.into_iter().flat_map(|id| facts.messages[id].ops.iter().copied()).collect()
-    }
-
-    fn events(&self, facts: &Broadcasts) -> Vec<DiagramEvent> {
-        let delivery_of = self.deliveries(facts).into_iter().map(|delivery| DiagramEvent {
-            place: delivery.node.to_string(),
-            at: delivery.time_ns,
-            label: format!("got {}", delivery.entry.value.plain()),
-        });
-        let sent = self.sends(facts).into_iter().map(|op| DiagramEvent {
-            place: op.node.as_deref().unwrap_or("?").to_owned(),
-            at: op.invoked_ns,
-            label: format!("sent {}", op.value.plain()),
-        });
-        sent.chain(delivery_of).collect()
+        let requests = sent.iter().flat_map(|id| facts.messages[*id].requests());
+        requests.chain(deliveries.iter().flatten().copied().map(Event::Delivery)).collect()
     }
 
     fn story(&self, facts: &Broadcasts) -> String {
         let name = |id: MessageId| facts.name(id);
-        let sender = |id: MessageId| facts.messages[id].ops[0].node.as_deref().unwrap_or("?");
+        let sender = |id: MessageId| facts.sender(id).unwrap_or("?");
         let node = |process: ProcessId| match &facts.sequences[process] {
             sequence if sequence.life == 0 => sequence.node.to_owned(),
             sequence => format!("{} (started again {}×)", sequence.node, sequence.life),
@@ -206,36 +167,29 @@ impl OrderViolation {
             facts.delivery_of(process, id).map_or_else(String::new, |delivery| at(delivery.time_ns))
         };
         match *self {
-            Self::Unknown { delivery } => {
-                let delivery = facts.history.delivery(delivery);
-                let (node, value, when) = delivery.map_or_else(Default::default, |delivery| {
-                    (delivery.node.to_string(), delivery.entry.value.plain(), at(delivery.time_ns))
-                });
-                format!("{node} delivered {value} at {when}, which nobody ever sent.")
+            Self::Unknown(Delivery { node, entry, time_ns, .. }) => {
+                format!(
+                    "{node} delivered {} at {}, which nobody ever sent.",
+                    entry.value.plain(),
+                    at(*time_ns)
+                )
             }
             Self::Early { message, delivery } => {
-                let delivered = facts.history.delivery(delivery);
-                let node = delivered.map_or_else(String::new, |delivery| delivery.node.to_string());
+                let delivered = format!("{} delivered {}", delivery.node, name(message));
                 match facts.messages[message].asked_ns() {
-                    Some(asked_ns) => format!(
-                        "{node} delivered {} before anybody was asked to send it ({}).",
-                        name(message),
-                        at(asked_ns)
-                    ),
+                    Some(ns) => format!("{delivered} before anybody was asked to send it ({}).", at(ns)),
                     None => format!(
-                        "{node} delivered {}, though the node that was to send it had said that it would not.",
-                        name(message)
+                        "{delivered}, though the node that was to send it had said that it would not."
                     ),
                 }
             }
-            Self::Repeated { first, again } => {
-                let [before, later] = times(
-                    [first, again]
-                        .map(|index| facts.history.delivery(index).map_or(0, |delivery| delivery.time_ns)),
-                );
-                let node = self.nodes(facts).join("");
-                let value = facts.history.delivery(first).map(|delivery| delivery.entry.value.plain());
-                format!("{node} delivered {} at {before} and again at {later}.", value.unwrap_or_default())
+            Self::Repeated([first, again]) => {
+                let [before, later] = times([first.time_ns, again.time_ns]);
+                format!(
+                    "{} delivered {} at {before} and again at {later}.",
+                    again.node,
+                    first.entry.value.plain()
+                )
             }
             Self::Order { first, then, here, there } => {
                 let ([first, then], [here, there]) = ([first, then].map(name), [here, there].map(node));

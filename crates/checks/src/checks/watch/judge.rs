@@ -43,10 +43,11 @@ pub enum Anomaly<'h> {
         streams: [usize; 2],
         ends: [Got<'h>; 2],
     },
+    /// `next` is the first event that is after the missing one.
     Gap {
         stream: usize,
         missing: WriteId,
-        shown_ns: u64,
+        next: Got<'h>,
     },
     Behind {
         stream: usize,
@@ -75,13 +76,14 @@ impl Anomaly<'_> {
             Anomaly::Twice { deliveries: [_, last], .. }
             | Anomaly::Returned { deliveries: [_, _, last], .. }
             | Anomaly::TwoPositions { deliveries: [_, last] } => Some(last.time_ns),
-            Anomaly::Backwards { older, .. } => Some(older.delivery.time_ns),
+            Anomaly::Backwards { older: got, .. } | Anomaly::Gap { next: got, .. } => {
+                Some(got.delivery.time_ns)
+            }
             Anomaly::Crossed { streams, writes } => Some(
                 key.streams[streams[0]].has[&writes[1]]
                     .time_ns
                     .max(key.streams[streams[1]].has[&writes[0]].time_ns),
             ),
-            Anomaly::Gap { shown_ns, .. } => Some(*shown_ns),
             Anomaly::DifferentEnds { .. } | Anomaly::Behind { .. } => Some(u64::MAX),
         }
     }
@@ -266,10 +268,10 @@ fn missing<'h>(key: &Key<'h>, at: usize, due_ns: Option<u64>, judged: &mut Judge
             tail.push(id);
         }
     }
-    if let Some(missing) = gap {
-        let next = stream.got.iter().find(|got| key.before(missing, got.write).is_some());
-        let shown_ns = next.map_or(u64::MAX, |next| next.delivery.time_ns);
-        judged.anomalies.push(Anomaly::Gap { stream: at, missing, shown_ns });
+    if let Some(missing) = gap
+        && let Some(&next) = stream.got.iter().find(|got| key.before(missing, got.write).is_some())
+    {
+        judged.anomalies.push(Anomaly::Gap { stream: at, missing, next });
     }
     if let Some(&missing) = if is_latest { tail.last() } else { tail.first() } {
         judged.lags.push(Lag {

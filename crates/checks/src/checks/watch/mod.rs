@@ -229,6 +229,6 @@ fn report(proofs: &mut Proofs, run: &Run, key: &Key, anomaly: &Anomaly) {
              that they do not",
             key.name
         )),
-        None => proofs.add_with((kind, Some(key.name)), || violation::of(run, key, anomaly)),
+        None => proofs.add_with((kind, Some(key.name)), || violation::of(run.history, key, anomaly)),
     }
 }

@@ -179,7 +179,7 @@ impl<'h> Key<'h> {
     }
 
     fn subscribe(&mut self, op: &'h Op, watch: Watch, latest: &mut FastMap<u64, usize>) -> usize {
-        let earlier = latest.get(&watch.watcher).copied().filter(|at| *at < self.streams.len());
+        let earlier = latest.get(&watch.watcher).copied();
         // Attempts that came to nothing do not each get a stream.
         let goes_on = |at: &usize| watch.after.is_some() || self.streams[*at].confirmed.is_none();
         let at = earlier.filter(goes_on).unwrap_or_else(|| {

@@ -3,7 +3,7 @@
 use super::judge::Anomaly;
 use super::streams::{Before, Got, Key, Stream, WriteId};
 use crate::findings::text::{at, brief, duration};
-use crate::{Run, Violation, hides_nodes};
+use crate::{Violation, hides_nodes};
 use histories::history::{Delivery, History};
 use loads::watch::Promise;
 
@@ -22,17 +22,13 @@ fn event(delivery: &Delivery) -> String {
 /// Collects the proof while the story is told.
 struct Telling<'t, 'h> {
     history: &'t History,
-    /// How long the wait for watchers saw no progress.
-    waited_ms: u64,
     key: &'t Key<'h>,
     ops: Vec<u64>,
     nodes: Vec<String>,
 }
 
-pub fn of(run: &Run, key: &Key, anomaly: &Anomaly) -> Violation {
-    let history = run.history;
-    let waited_ms = run.history.watched.map_or(0, |(_, how)| how.unchanged_ms);
-    let mut telling = Telling { history, waited_ms, key, ops: Vec::new(), nodes: Vec::new() };
+pub fn of(history: &History, key: &Key, anomaly: &Anomaly) -> Violation {
+    let mut telling = Telling { history, key, ops: Vec::new(), nodes: Vec::new() };
     let story = telling.story(anomaly);
     let ops = histories::sorted(telling.ops);
     let time_ns = |index: &u64| {
@@ -111,12 +107,8 @@ impl<'h> Telling<'_, 'h> {
                 });
                 format!("{first}, but {second}. {}", self.patience())
             }
-            Anomaly::Gap { stream, missing, .. } => {
+            Anomaly::Gap { stream, missing, next } => {
                 let (begun, since) = self.begun(stream, missing);
-                let mut events = key.streams[stream].got.iter();
-                let Some(next) = events.find(|got| key.before(missing, got.write).is_some()) else {
-                    return begun.0;
-                };
                 let (resumed, then) =
                     (self.resumed(stream, since, next.delivery.index), self.got(next.delivery));
                 let (never, why) = (self.missing(missing), self.why(missing, next.write, stream));
@@ -224,9 +216,10 @@ impl<'h> Telling<'_, 'h> {
     }
 
     fn patience(&self) -> String {
+        let waited_ms = self.history.watched.map_or(0, |(_, how)| how.unchanged_ms);
         format!(
             "After the heal, no watcher got anything new for {}.",
-            duration(self.waited_ms.saturating_mul(1_000_000))
+            duration(waited_ms.saturating_mul(1_000_000))
         )
     }
 }

@@ -54,10 +54,11 @@ pub(super) fn enter(jail: &Jail, limits: GroupTrees) -> io::Result<()> {
     let (mapped, mut map) = io::pipe()?;
     let (status, tell) = io::pipe()?;
     each_signal(SigHandler::SigIgn);
+    let keeper = nix::unistd::getpid();
     match fork_into_namespaces(jail)? {
         None => {
             drop((map, status));
-            run_init(jail, limits, mapped, tell)
+            run_init(jail, limits, keeper, mapped, tell)
         }
         Some(init) => {
             drop((mapped, tell));
@@ -133,6 +134,7 @@ fn map_guest(init: Pid, guest: &Guest) -> io::Result<()> {
 fn run_init(
     jail: &Jail,
     limits: GroupTrees,
+    keeper: Pid,
     mut mapped: io::PipeReader,
     mut tell: io::PipeWriter,
 ) -> io::Result<()> {
@@ -149,9 +151,11 @@ fn run_init(
         // Build tools such as Gradle talk to their own processes over it.
         network::machine::loopback_up().map_err(|error| log_error("cannot have a loopback device", error))?;
     }
+    // In a container, a program has the same id at each start. On a machine the ids go on, as they do outside this namespace.
+    let last_pid = jail.guest.is_none().then_some(keeper);
     match room {
-        Some(room) => view::build(room, &limits)?,
-        None => view::show_processes(),
+        Some(room) => view::build(room, &limits, last_pid)?,
+        None => view::show_processes(last_pid),
     }
     if jail.guest.is_some() && jail.is_distrusted() {
         view::limit_user(0);

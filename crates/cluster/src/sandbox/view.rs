@@ -9,6 +9,7 @@ use std::os::fd::OwnedFd;
 use std::path::{Path, PathBuf};
 
 use nix::mount::{MsFlags, mount};
+use nix::unistd::Pid;
 
 use super::log::log_error;
 use super::mounts::{c_path, clone_tree, hide, mount_at};
@@ -32,7 +33,7 @@ struct Attributes {
 ///
 /// # Errors
 /// A mount fails; details are in the node's log.
-pub(super) fn build(room: &NodeView, limits: &[(OwnedFd, PathBuf)]) -> io::Result<()> {
+pub(super) fn build(room: &NodeView, limits: &[(OwnedFd, PathBuf)], last_pid: Option<Pid>) -> io::Result<()> {
     let nothing: Option<&str> = None;
     mount(nothing, "/", nothing, MsFlags::MS_REC | MsFlags::MS_PRIVATE, nothing)
         .map_err(|errno| log_error("cannot leave the mounts of others", errno.into()))?;
@@ -89,7 +90,7 @@ pub(super) fn build(room: &NodeView, limits: &[(OwnedFd, PathBuf)]) -> io::Resul
         limits.iter().try_for_each(|(tree, place)| mount_at(tree, place, true))?;
     }
     nix::sys::stat::umask(usual);
-    show_processes();
+    show_processes(last_pid);
     limit_user(u8::from(room.builds_images));
     let sealed = Attributes { set: RDONLY, ..Attributes::default() };
     set(Path::new("/"), libc::AT_RECURSIVE, &sealed)
@@ -157,11 +158,14 @@ pub(super) fn limit_user(namespaces: u8) {
 }
 
 /// Mounts /proc for this pid namespace, hiding all other processes. Fails in containers that cover parts of
-/// /proc; the old one then remains.
-pub(super) fn show_processes() {
+/// /proc; the old one then remains. New processes get the ids after `last_pid`.
+pub(super) fn show_processes(last_pid: Option<Pid>) {
     let (nothing, flags): (Option<&str>, _) =
         (None, MsFlags::MS_NOSUID | MsFlags::MS_NODEV | MsFlags::MS_NOEXEC);
     let _ = mount(Some("proc"), "/proc", Some("proc"), flags, nothing);
+    if let Some(pid) = last_pid {
+        let _ = fs::write("/proc/sys/kernel/ns_last_pid", pid.to_string());
+    }
     // These show some locks of all processes, whatever the namespace (F_OFD_SETLK), and the names of the user's keys.
     for file in ["/proc/locks", "/proc/keys", "/proc/key-users"] {
         let _ = hide(Path::new(file));

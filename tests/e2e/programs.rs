@@ -259,8 +259,10 @@ fn a_workload_that_cannot_work_is_refused() {
 #[test]
 fn an_expanded_schedule_still_cuts_off_the_clients() {
     let cut = r#"--set=fault=[{at="0s",partition={isolate="one",clients=true}}]"#;
-    let ended = command(&lab(":", ":"), &["validate", "workload.toml", "--expand", cut]);
-    assert!(ended.expect_code(0).stdout.contains("clients = true"), "{}", ended.stdout);
+    for nodes in [r#"--set=cluster.nodes=["A","B"]"#, r#"--set=cluster.nodes=["A"]"#] {
+        let ended = command(&lab(":", ":"), &["validate", "workload.toml", "--expand", cut, nodes]);
+        assert!(ended.expect_code(0).stdout.contains("clients = true"), "{}", ended.stdout);
+    }
 }
 
 /// Runs a load through one process that holds the state of all loads, and expects it to be `asked` for just these operations.

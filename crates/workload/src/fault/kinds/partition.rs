@@ -28,18 +28,21 @@ const COMPANY: &[&str] = &["minority"];
 
 const WORDS: &[&str] = &["halves", "random", "bridge", "ring"];
 
+const ISOLATE: Key = key("isolate", "the nodes that are cut off from all others", Target::schema);
+const FROM_CLIENTS: Key = key(
+    "clients",
+    "with `isolate` and a client program: the clients cannot reach the isolated nodes either",
+    || json!({ "type": "boolean" }),
+);
+
 const KEYS: &[Key] = &[
-    key("isolate", "the nodes that are cut off from all others", Target::schema),
+    ISOLATE,
     key(
         "with",
         "minority: more nodes are isolated with them, as long as a majority remains",
         || json!({ "enum": COMPANY }),
     ),
-    key(
-        "clients",
-        "with `isolate` and a client program: the clients cannot reach the isolated nodes either",
-        || json!({ "type": "boolean" }),
-    ),
+    FROM_CLIENTS,
     key("from", "with `to`, a cut in one direction: the nodes whose messages do not arrive", Target::schema),
     key("to", "the nodes that receive nothing from those in `from`", Target::schema),
     key("bridge", "only this node stays connected to both halves of the rest", Target::schema),
@@ -77,6 +80,15 @@ enum Partition {
 }
 
 fn decode(field: &Field<'_>, nodes: &Roster) -> Option<Box<dyn Fault>> {
+    if let (Val::Table(table), 1) = (&field.node.val, nodes.len())
+        && table.get("clients").is_some()
+    {
+        let section = field.section(&field.path, &[ISOLATE, FROM_CLIENTS])?;
+        Target::decode(&section.required("isolate", "isolate = \"all\"")?, nodes)?;
+        if section.field("clients")?.truth()? {
+            return Some(Box::new(OnlyFromClients));
+        }
+    }
     some_links(field, nodes)?;
     let partition = match &field.node.val {
         Val::List(_) => Partition::Groups(groups(field, nodes)?),
@@ -107,13 +119,32 @@ impl Fault for AlsoFromClients {
         let mut effect = self.0.expand(draw);
         effect.label +=
             if draw.has_unresolved_roles() { ", also from the clients" } else { " and the clients" };
-        if let Some(table) = effect.value.as_table_mut() {
-            table.insert("clients".to_owned(), true.into());
-        }
-        let cuts = between(&[effect.target.clone(), vec![CLIENTS.to_owned()]]).into_iter();
-        effect.demands.extend(cuts.map(|(from, to)| Demand::Link { from, to, impairment: Impairment::Cut }));
-        effect
+        cut_from_clients(effect)
     }
+}
+
+/// The isolation of a single server, which has no other links.
+#[derive(Debug)]
+struct OnlyFromClients;
+
+impl Fault for OnlyFromClients {
+    fn expand(&self, draw: &mut Draw<'_>) -> Effect {
+        let target = draw.nodes.to_vec();
+        let (label, value) = (
+            format!("partition {} | the clients", target.join(" ")),
+            super::table([("isolate", target.clone().into())]),
+        );
+        cut_from_clients(Effect { target, label, demands: Vec::new(), value })
+    }
+}
+
+fn cut_from_clients(mut effect: Effect) -> Effect {
+    if let Some(table) = effect.value.as_table_mut() {
+        table.insert("clients".to_owned(), true.into());
+    }
+    let cuts = between(&[effect.target.clone(), vec![CLIENTS.to_owned()]]).into_iter();
+    effect.demands.extend(cuts.map(|(from, to)| Demand::Link { from, to, impairment: Impairment::Cut }));
+    effect
 }
 
 fn at_least_three(field: &Field<'_>, nodes: &Roster, what: &str) -> Option<()> {

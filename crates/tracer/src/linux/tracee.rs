@@ -124,6 +124,11 @@ impl Tid {
         let _ = unsafe { self.request(libc::PTRACE_LISTEN, 0, 0) };
     }
 
+    pub fn interrupt(self) {
+        // SAFETY: the request has no data.
+        let _ = unsafe { self.request(libc::PTRACE_INTERRUPT, 0, 0) };
+    }
+
     pub fn answer(self, answer: Answer) {
         let result = match answer {
             Answer::Hold => return,

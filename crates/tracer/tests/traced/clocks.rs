@@ -135,6 +135,25 @@ fn a_wait_lasts_as_long_as_was_meant() {
 }
 
 #[test]
+fn a_wait_that_has_begun_ends_when_the_clock_is_set_past_its_deadline() {
+    let node = Node::new(CLOCK);
+    let puppet = node.puppet();
+    for from_ns in [0, -HOUR] {
+        for way in ["clock_nanosleep", "futex", "pi-futex", "semaphore"] {
+            node.tracer.set_clock(jump(from_ns));
+            puppet.send(&format!("wait {way} {CLOCK_REALTIME} {HOUR}"));
+            // Setting it again and again covers the case that the wait had not begun yet.
+            let mut ahead_ns = from_ns;
+            wait_until(way, || {
+                ahead_ns += 2 * HOUR;
+                node.tracer.set_clock(jump(ahead_ns));
+                puppet.said().next().is_some()
+            });
+        }
+    }
+}
+
+#[test]
 fn a_wait_on_a_monotonic_clock_that_is_ahead_is_not_longer_by_that() {
     let node = Node::new(CLOCK);
     let puppet = node.puppet();

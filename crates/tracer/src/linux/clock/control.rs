@@ -1,6 +1,6 @@
 //! Keeps the stub in each process of a node up to date, answers readings by system call, and translates deadlines.
 
-use std::collections::HashMap;
+use std::collections::{BTreeMap, HashMap};
 use std::fs::File;
 use std::io;
 use std::os::unix::fs::FileExt as _;
@@ -12,6 +12,10 @@ use super::stub;
 use super::vdso::Vdso;
 use crate::linux::tracee::{Answer, Call, Tid};
 use crate::settings::Skew;
+
+/// Results of an interrupted call: `ERESTART_RESTARTBLOCK` and `ERESTARTNOHAND` of linux/errno.h.
+const RESTART_WITH_NOTES: i64 = -516;
+const RESTART_UNLESS_HANDLED: i64 = -514;
 
 /// A process with the stub.
 struct Process {
@@ -36,7 +40,7 @@ pub(in crate::linux) struct Clock {
     /// The threads of these processes, each with the address of its vDSO.
     threads: HashMap<Tid, u64>,
     /// For each thread in a translated call, the index and the value of the argument that was replaced.
-    replaced: HashMap<Tid, (usize, u64)>,
+    replaced: BTreeMap<Tid, (usize, u64)>,
     escapes: u64,
     last_escape: Option<io::Error>,
 }
@@ -49,7 +53,7 @@ impl Clock {
             sequence: 0,
             processes: HashMap::new(),
             threads: HashMap::new(),
-            replaced: HashMap::new(),
+            replaced: BTreeMap::new(),
             escapes: 0,
             last_escape: None,
         })
@@ -73,6 +77,8 @@ impl Clock {
         self.shifts.change(skew, shift::now());
         self.sequence += 2;
         self.processes.values().for_each(|process| self.update(process));
+        // Their calls are made again, and their deadlines translated anew.
+        self.replaced.keys().for_each(|tid| tid.interrupt());
     }
 
     fn update(&self, process: &Process) {
@@ -177,7 +183,9 @@ impl Clock {
 
     /// Points the argument at a translated copy on the stack. The original may be read-only, or in use by other threads.
     fn translate(&mut self, call: &Call, deadline: &Deadline) -> Option<Answer> {
-        let shift = self.shifts.of(deadline.clock).filter(|shift| !shift.is_none())?;
+        // A wait for a wall clock that is still right is watched too, as the clock may be set meanwhile.
+        let is_wall = || shift::WALL_CLOCKS >> deadline.clock & 1 == 1;
+        let shift = self.shifts.of(deadline.clock).filter(|shift| !shift.is_none() || is_wall())?;
         let address = call.arguments[deadline.argument];
         let mut words = call.tid.read_words(address, deadline.words)?;
         let [seconds, nanoseconds] = words.last_chunk_mut()?;
@@ -201,6 +209,10 @@ impl Clock {
     pub(in crate::linux) fn on_return(&mut self, tid: Tid) {
         if let Some((index, value)) = self.replaced.remove(&tid) {
             tid.set_argument(index, value);
+            // The kernel would go on with the deadline that it has noted, and not ask again.
+            if tid.result() == Some(RESTART_WITH_NOTES) {
+                tid.set_result(RESTART_UNLESS_HANDLED);
+            }
         }
     }
 }

@@ -9,14 +9,13 @@
 //! - Jumps and strobes move the wall clocks: `CLOCK_REALTIME`, its coarse and alarm forms, and `CLOCK_TAI`.
 //! - Drift changes the speed of the wall clocks. If it is positive, it also speeds up the monotonic clocks, including
 //!   `CLOCK_BOOTTIME`. These never jump, go back or run slow, so they keep what they have gained.
-//! - **A wait lasts as long as was meant.** The kernel knows only the real time, so a deadline is replaced by the real time at
-//!   which the same span has passed: in futexes, clock_nanosleep, timerfd_settime, timer_settime and message queues. On a slow
-//!   wall clock it lasts until that clock has reached the deadline.
+//! - **A wait ends when the node's clock shows its deadline.** The kernel knows only the real time, so a deadline is replaced by
+//!   the real time at which that will be: in futexes, clock_nanosleep, timerfd_settime, timer_settime and message queues. When the
+//!   clock is set, the waits in progress are interrupted and translated anew.
 //!
 //! # Limits
-//! - A wait in progress is not moved by a jump. One that begins, or begins again after a signal, with a deadline from before the
-//!   jump is longer or shorter by the jump, as on a real machine. Under a strobe, a wait of more than half the strobe's size may
-//!   end as soon as the strobing clock shows its deadline. `TFD_TIMER_CANCEL_ON_SET` never fires.
+//! - A timer that is already set is not moved by a jump. Under a strobe, a wait of more than half the strobe's size may end as
+//!   soon as the strobing clock shows its deadline. `TFD_TIMER_CANCEL_ON_SET` never fires.
 //! - Drift does not shorten waits or the intervals of timers; the node finds that more time has passed in them.
 //! - These stay real: the times of files, the timestamps of sockets, `rdtsc`, CPU times, adjtimex, and the uptime in /proc.
 //! - The wall clock stops at 1970. Jumps and strobes are cut to 95 years, and drift to between -0.99 and 100.

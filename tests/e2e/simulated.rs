@@ -94,6 +94,19 @@ fn calls_do_what_they_do_in_real_time() {
 
 #[test]
 #[ignore = "slow tier: needs namespaces and python3"]
+fn a_wait_for_the_wall_clock_moves_with_it() {
+    let wait = "import ctypes, time; ctypes.CDLL(None).clock_nanosleep(0, 1, (ctypes.c_long * 2)(int(time.time()) + 60, 0), None)";
+    for (jump, has_ended) in [("+1h", true), ("+1s", false)] {
+        let spec = after(&format!("(python3 -c '{wait}'; : >ended) &"));
+        let clock = format!("clock = {{ node = \"A\", jump = \"{jump}\" }}");
+        let (lab, ended) = spec.fault("1s", "500ms", &clock).run_with(&FLAGS);
+        ended.expect_code(0);
+        assert_eq!(lab.folder().join("nodes/A/ended").exists(), has_ended);
+    }
+}
+
+#[test]
+#[ignore = "slow tier: needs namespaces and python3"]
 fn a_thread_that_works_is_not_slowed_down_as_one_that_polls_is() {
     let (_, seen) = printed_by(&python("simulated/work.py"));
     assert_eq!(seen, "write False\nread False\nsend False\npoll True\nread at the end True\n");
@@ -130,9 +143,17 @@ fn is_refused(line: &str, why: &str) {
 cases!(#[ignore = "slow tier: needs namespaces and python3"] there_is_no_verdict {
 if_a_program_spins => is_refused("while :; do :; done", "a loop that spins"),
 if_it_computes_and_reads_the_clock => is_refused("python3 -c 'import time\nwhile time.time(): sum(range(9999))'", "a loop that spins"),
-if_it_sleeps_in_the_kernel => is_refused("mkfifo pipe; cat pipe", "waits in a way that is not simulated"),
-if_it_needs_io_uring => is_refused("python3 -c 'import ctypes; exit(ctypes.CDLL(None).syscall(425, 1, 0))'", "io_uring"),
+if_it_sleeps_in_the_kernel => is_refused("python3 -c 'import os; os.splice(os.pipe()[0], os.pipe()[1], 1)'", "waits in a way that is not simulated"),
 });
+
+#[test]
+#[ignore = "slow tier: needs namespaces and python3"]
+fn a_program_that_was_denied_io_uring_fails_with_its_own_words() {
+    let line = "python3 -c 'import ctypes; ctypes.CDLL(None).syscall(425, 1, 0); exit(\"no\" + \" module\")' || exit";
+    let results = after(line).lab().start(&FLAGS).wait().expect_code(4).json();
+    let failures = results["failures"].to_string();
+    assert!(failures.contains("no module") && !failures.contains("io_uring"), "{failures}");
+}
 
 #[test]
 #[ignore = "slow tier: needs namespaces"]
@@ -160,6 +181,7 @@ fn a_replay_says_what_has_changed_or_where_it_diverged() {
     replay(&lab, &[]).expect_code(1);
     fs::write(hidden, "").unwrap();
     fails("the replay diverged at 0.0");
+    fails(": the call of ");
 }
 
 #[test]

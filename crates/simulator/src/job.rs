@@ -59,7 +59,7 @@ pub enum Ending {
     Exited,
     /// At `stop_at`. The processes with a label are stopped, and no longer traced.
     Stopped,
-    /// This process has made a step that was not expected.
+    /// The call and the process of a step that was not expected.
     Diverged(String),
     /// Says what cannot be simulated.
     Refused(String),

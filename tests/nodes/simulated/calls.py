@@ -17,6 +17,7 @@ import sys
 import tempfile
 import threading
 import time
+from pathlib import Path
 
 SHORT = 0.05
 libc = ctypes.CDLL(None, use_errno=True)
@@ -160,6 +161,98 @@ def cpu_time():
             pass
 
 
+def error_of(result):
+    return result if result >= 0 else os.strerror(ctypes.get_errno())
+
+
+def until_asleep(process):
+    """The simulator's threads are always stopped, and have reached their wait when any time has passed."""
+    time.sleep(SHORT)
+    while any(line.startswith("State:\tR") for line in Path(f"/proc/{process}/status").read_text().splitlines()):
+        time.sleep(SHORT)
+
+
+def closed_while_waiting():
+    (one, other), (fresh, sender) = socket.socketpair(), socket.socketpair()
+    got = []
+    reader = threading.Thread(target=lambda: got.append(os.read(one.fileno(), 9)))
+    reader.start()
+    until_asleep(reader.native_id)
+    os.dup2(fresh.fileno(), one.fileno())
+    sender.send(b"new")
+    time.sleep(SHORT)
+    other.send(b"old")
+    reader.join()
+    print("a wait keeps its file", got, one.recv(9))
+
+
+def pauses():
+    one, other = socket.socketpair()
+    patient, sender = socket.socketpair()
+    one.setsockopt(socket.SOL_SOCKET, socket.SO_RCVTIMEO, struct.pack("qq", 60, 0))
+    epoll, room = select.epoll(), ctypes.create_string_buffer(128)
+    ways = {
+        "epoll_wait": lambda: libc.epoll_wait(epoll.fileno(), room, 1, -1),
+        "sigtimedwait": lambda: libc.sigtimedwait(room, None, struct.pack("qq", 60, 0)),
+        "recv with a timeout": lambda: libc.recv(one.fileno(), room, 1, 0),
+        "recv": lambda: libc.recv(patient.fileno(), room, 1, 0),
+        "poll": lambda: libc.poll(ctypes.create_string_buffer(struct.pack("ihh", patient.fileno(), select.POLLIN, 0)), 1, 60_000),
+    }
+    for name, wait in ways.items():
+        sys.stdout.flush()
+        if (child := os.fork()) == 0:
+            print("after a pause", name, error_of(wait()), flush=True)
+            os._exit(0)
+        for sent in [signal.SIGSTOP, signal.SIGCONT]:
+            until_asleep(child)
+            os.kill(child, sent)
+        if name in ("recv", "poll"):
+            sender.send(b"x")
+        os.waitpid(child, 0)
+    other.close()
+
+
+def named_pipes():
+    with tempfile.TemporaryDirectory() as folder:
+        os.mkfifo(pipe := Path(folder, "pipe"))
+        waited("a reader waits", lambda: later(lambda: pipe.write_text("one"), pipe.read_text))
+        waited("a writer waits", lambda: later(pipe.read_text, lambda: pipe.write_text("two")))
+        waited("nobody reads", lambda: (time.sleep(SHORT), os.open(pipe, os.O_WRONLY | os.O_NONBLOCK)))
+
+
+def sent_file():
+    with tempfile.TemporaryFile() as file, socket.create_server(("127.0.0.1", 0)) as server:
+        size = file.write(whole := bytes(range(251)) * 80_000)
+        file.flush()
+        one, other = socket.create_connection(server.getsockname()), server.accept()[0]
+        print(later(lambda: other.recv(size, socket.MSG_WAITALL) == whole or print("other bytes"), lambda: os.sendfile(one.fileno(), file.fileno(), 0, size)))
+
+
+def wrong_arguments():
+    for span in [struct.pack("qq", 0, 10**9), struct.pack("qq", -1, 0)]:
+        print(error_of(libc.nanosleep(span, None)), error_of(libc.ppoll(None, 0, span, None)))
+    room = ctypes.create_string_buffer(208)
+    print(error_of(libc.clock_gettime(99, room)))
+    libc.adjtimex(room)
+    print("adjtimex", abs(struct.unpack_from("q", room, 72)[0] - time.time()) < 60)
+
+
+def ports_after_a_death():
+    serve = "import socket, time; s = socket.socket(); s.setsockopt(1, 2, {}); s.bind(('', 0)); s.listen(); print(s.getsockname()[1], flush=True)"
+    for reuse in [0, 1]:
+        server = subprocess.Popen([sys.executable, "-c", serve.format(reuse) + "; c = s.accept()[0]; c.send(b'x'); time.sleep(60)"], stdout=subprocess.PIPE)
+        port = int(server.stdout.readline())
+        with socket.create_connection(("127.0.0.1", port)) as client:
+            client.recv(1)
+            server.kill()
+            server.wait()
+        with socket.socket() as again:
+            again.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, reuse)
+            waited(f"SO_REUSEADDR {reuse}", lambda again=again, port=port: (time.sleep(SHORT), again.bind(("", port))))
+
+
 for part in [timeouts_data_and_signals, long_transfers, terminal, lost_requests, timers, processes, files, held_back, cpu_time]:
+    part()
+for part in [closed_while_waiting, pauses, named_pipes, sent_file, wrong_arguments, ports_after_a_death]:
     part()
 print("done")

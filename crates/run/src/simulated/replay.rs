@@ -112,9 +112,9 @@ impl Original {
             ))
         };
         let is_stopped = match &report.ending {
-            Ending::Diverged(who) => {
+            Ending::Diverged(call) => {
                 return diverged(&format!(
-                    "the step of {who} is not that of the run, though any program may have caused that"
+                    "the call of {call} is not the step of the run, though any program may have caused that"
                 ));
             }
             Ending::Refused(why) => return diverged(why),

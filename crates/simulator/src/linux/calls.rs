@@ -13,8 +13,12 @@ use super::files;
 use super::objects::Kind;
 use super::state::{Entry, Served, Simulation, Turn, Wait, Wakes, fail};
 
+macro_rules! named {
+    ($($number:ident,)*) => { &[$(($number, stringify!($number))),*] };
+}
+
 #[rustfmt::skip]
-const STOPS: &[c_long] = &[
+const STOPS: &[(c_long, &str)] = named![
     SYS_futex, SYS_read, SYS_write, SYS_recvfrom, SYS_sendto, SYS_epoll_wait, SYS_epoll_pwait, SYS_epoll_pwait2,
     SYS_poll, SYS_ppoll, SYS_select, SYS_pselect6,
     SYS_readv, SYS_writev, SYS_recvmsg, SYS_sendmsg, SYS_recvmmsg, SYS_sendmmsg, SYS_sendfile, SYS_pwrite64, SYS_pwritev,
@@ -28,12 +32,12 @@ const STOPS: &[c_long] = &[
     SYS_getrusage, SYS_times, SYS_sysinfo, SYS_getrandom, SYS_sched_getaffinity, SYS_getcpu,
     SYS_wait4, SYS_waitid, SYS_pause, SYS_rt_sigsuspend, SYS_rt_sigtimedwait, SYS_ptrace,
     SYS_kill, SYS_tkill, SYS_tgkill, SYS_pidfd_send_signal, SYS_rt_sigqueueinfo, SYS_rt_tgsigqueueinfo,
-    SYS_semop, SYS_semtimedop, SYS_msgrcv, SYS_msgsnd, SYS_mq_timedsend, SYS_mq_timedreceive, SYS_io_submit, SYS_io_uring_setup,
+    SYS_semop, SYS_semtimedop, SYS_msgrcv, SYS_msgsnd, SYS_mq_timedsend, SYS_mq_timedreceive, SYS_io_submit, SYS_adjtimex, SYS_clock_adjtime,
 ];
 
 /// These fail as on a kernel without them, which programs are prepared for. The last three are futex_wake, futex_wait and
 /// futex_requeue.
-const MISSING: &[c_long] = &[SYS_rseq, SYS_futex_waitv, 454, 455, 456];
+const MISSING: &[c_long] = &[SYS_rseq, SYS_io_uring_setup, SYS_futex_waitv, 454, 455, 456];
 
 /// The unit of times(2).
 const TICK: u64 = 10 * MILLI;
@@ -52,7 +56,7 @@ pub enum Origin {
 pub fn install_filter() -> io::Result<()> {
     let stop = SECCOMP_RET_TRACE | Origin::Simulator as u32;
     let mut filter = Filter::new(SECCOMP_RET_TRACE | Origin::Foreign as u32);
-    STOPS.iter().for_each(|number| filter.rule((*number, &[]), stop));
+    STOPS.iter().for_each(|(number, _)| filter.rule((*number, &[]), stop));
     filter.rule((SYS_fcntl, &[If::Is(1, F_SETLKW)]), stop);
     filter.rule((SYS_fcntl, &[If::Is(1, F_OFD_SETLKW)]), stop);
     filter.rule((SYS_clone, &[If::AnyBit(0, CLONE_UNTRACED)]), stop);
@@ -73,6 +77,11 @@ pub fn read(tid: Tid) -> Option<(Call, Origin)> {
     let [_, origin, stack, number, arguments @ .., rule] = info;
     let rule = [Origin::Simulator, Origin::Foreign].into_iter().find(|it| *it as u32 == rule as u32);
     Some((Call { tid, number: number as c_long, arguments, origin, stack }, rule.unwrap_or(Origin::Tracer)))
+}
+
+/// For messages: "sendto".
+pub fn name(number: c_long) -> &'static str {
+    STOPS.iter().find(|(stop, _)| *stop == number).map_or("", |(_, name)| name.trim_start_matches("SYS_"))
 }
 
 /// The time that passes before a call takes effect, while others run.
@@ -109,7 +118,7 @@ impl Simulation<'_> {
             SYS_mkdir | SYS_mkdirat | SYS_rmdir | SYS_unlink | SYS_unlinkat => !self.is_of_first(tid),
             SYS_stat | SYS_lstat | SYS_fstat | SYS_newfstatat | SYS_statx | SYS_access => false,
             SYS_execve | SYS_ptrace | SYS_getrandom | SYS_sysinfo => false,
-            _ => STOPS.contains(&number),
+            _ => STOPS.iter().any(|(stop, _)| *stop == number),
         }
     }
 
@@ -122,6 +131,18 @@ impl Simulation<'_> {
             Ok(if is_stored { Served::Return(result as i64) } else { fail(EFAULT) })
         };
         match call.number {
+            // Other waits go on after a pause (signal(7)).
+            SYS_epoll_wait | SYS_epoll_pwait | SYS_epoll_pwait2 | SYS_rt_sigtimedwait | SYS_semop
+            | SYS_semtimedop
+                if entry.was_paused =>
+            {
+                Ok(fail(EINTR))
+            }
+            // The kernel refuses these at once.
+            SYS_nanosleep if clock::is_malformed(tid, a) => Ok(Served::Run),
+            SYS_clock_nanosleep | SYS_ppoll if clock::is_malformed(tid, c) => Ok(Served::Run),
+            SYS_clock_gettime | SYS_clock_nanosleep if !clock::exists(a as c_int) => Ok(Served::Run),
+
             SYS_futex => self.futex(entry),
             SYS_read | SYS_readv | SYS_recvfrom | SYS_recvmsg | SYS_recvmmsg | SYS_accept | SYS_accept4 => {
                 self.transfer(entry, POLLIN)
@@ -136,9 +157,9 @@ impl Simulation<'_> {
                 Ok(Served::Run)
             }
 
-            SYS_open => self.open(tid, AT_FDCWD, a, b as c_int),
-            SYS_openat => self.open(tid, a as c_int, b, c as c_int),
-            SYS_execve => self.open(tid, AT_FDCWD, a, O_RDONLY).and_then(|_| self.exec(tid)),
+            SYS_open => self.open(entry, AT_FDCWD, a, b as c_int),
+            SYS_openat => self.open(entry, a as c_int, b, c as c_int),
+            SYS_execve => self.open(entry, AT_FDCWD, a, O_RDONLY).and_then(|_| self.exec(tid)),
             SYS_execveat => self.exec(tid),
             SYS_stat | SYS_lstat | SYS_fstat => self.stat(tid, b, files::STAT),
             SYS_newfstatat => self.stat(tid, c, files::STAT),
@@ -163,6 +184,8 @@ impl Simulation<'_> {
             SYS_gettimeofday => {
                 store(b, &[0], 0).and(store(a, &clock::parts(self.job.epoch + now, MICRO), 0))
             }
+            SYS_adjtimex => self.clock_state(tid, a),
+            SYS_clock_adjtime if a as c_int == CLOCK_REALTIME => self.clock_state(tid, b),
             SYS_time => store(a, &[(self.job.epoch + now) / SECOND], (self.job.epoch + now) / SECOND),
             SYS_timerfd_settime | SYS_timerfd_gettime | SYS_timer_settime | SYS_timer_gettime
             | SYS_timer_delete | SYS_setitimer | SYS_getitimer | SYS_alarm => self.timer(call),
@@ -200,12 +223,6 @@ impl Simulation<'_> {
             SYS_mq_timedsend | SYS_mq_timedreceive => {
                 self.refuse(tid, "uses POSIX message queues, which are not simulated")
             }
-            // Most programs go on without it.
-            SYS_io_uring_setup => {
-                let process = self.process(tid)?;
-                process.denied_at = Some(process.steps);
-                Ok(fail(ENOSYS))
-            }
             SYS_io_submit => self.refuse(tid, "uses asynchronous I/O (io_submit), which is not simulated"),
             _ => Ok(Served::Run),
         }
@@ -232,6 +249,18 @@ impl Simulation<'_> {
             fail(EINTR)
         } else {
             Served::Wait(Wait::new(until, Wakes::Signals))
+        })
+    }
+
+    /// adjtimex(2): a clock that needs no adjustment.
+    fn clock_state(&mut self, tid: Tid, address: u64) -> Turn<Served> {
+        let mut state = [0; size_of::<timex>() / 8];
+        state[std::mem::offset_of!(timex, time) / 8..][..2]
+            .copy_from_slice(&clock::parts(self.job.epoch + self.now, MICRO));
+        state[std::mem::offset_of!(timex, tick) / 8] = TICK / MICRO;
+        Ok(match tid.read_words(address, 1) {
+            Some(modes) if modes[0] as u32 != 0 => fail(EPERM),
+            _ => tid.write_words(address, &state).map_or(fail(EFAULT), |()| Served::Return(TIME_OK.into())),
         })
     }
 

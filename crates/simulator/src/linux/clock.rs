@@ -25,8 +25,8 @@ pub const READING: u64 = 100;
 const READINGS: u64 = 2000;
 
 pub const PAGE: u64 = 4096;
-/// The address of the shared page in each process. The stub follows it.
-pub const DATA: u64 = 0x7e00_0000_0000;
+/// The address of the shared page in each process, where sanitizers allow a program's own memory. The stub follows it.
+pub const DATA: u64 = 0x7f00_0000_0000;
 const STUB: u64 = DATA + PAGE;
 /// The functions of the stub, each in a slot of equal length.
 const FUNCTIONS: [&str; 5] = ["clock_gettime", "gettimeofday", "time", "getcpu", "getrandom"];
@@ -199,6 +199,18 @@ pub fn read_time(tid: Tid, address: u64, unit: u64) -> u64 {
         Some(&[seconds, rest]) => seconds.saturating_mul(SECOND).saturating_add(rest.saturating_mul(unit)),
         _ => NEVER,
     }
+}
+
+/// Whether the kernel would refuse these seconds and nanoseconds, or their address.
+pub fn is_malformed(tid: Tid, address: u64) -> bool {
+    address != 0 && tid.read_words(address, 2).is_none_or(|time| (time[0] as i64) < 0 || time[1] >= SECOND)
+}
+
+/// Whether a clock exists. Those of the CPU time of other processes have negative numbers.
+pub fn exists(clock: c_int) -> bool {
+    clock < 0
+        || base(clock, 0).is_some()
+        || matches!(clock, libc::CLOCK_PROCESS_CPUTIME_ID | libc::CLOCK_THREAD_CPUTIME_ID)
 }
 
 /// A time of `clock` in a thread's memory, as one of the monotonic clock.

@@ -26,7 +26,9 @@ impl Simulation<'_> {
                 .refuse(tid, &format!("uses a network that cannot be set up for simulated time ({error})"));
         }
         if call.number == libc::SYS_bind && !(is_internet && address[2..4] == [0, 0]) {
-            return Ok(Served::Run);
+            let is_taken =
+                is_internet && self.is_lingering(&socket, u16::from_be_bytes([address[2], address[3]]));
+            return Ok(if is_taken { fail(libc::EADDRINUSE) } else { Served::Run });
         }
         let (was_connecting, is_chosen) = (is_connecting(&socket), self.sockets.choose_port(&socket));
         let mut result = self.attempt(call, &[])?;

@@ -13,7 +13,7 @@ use tracer::ptrace::{Call, Tid};
 
 use super::clock::{self, SECOND};
 use super::objects::Kind;
-use super::state::{Served, Simulation, Turn, fail};
+use super::state::{Entry, Served, Simulation, Turn, fail};
 
 /// The bytes of memory that the machine seems to have, all free.
 pub const MEMORY: u64 = 8 << 30;
@@ -24,20 +24,24 @@ pub const STAT: Layout = (1, [11, 13, 9, 9]);
 pub const STATX: Layout = (4, [14, 12, 8, 10]);
 
 impl Simulation<'_> {
-    pub fn open(&mut self, tid: Tid, folder: c_int, name: u64, flags: c_int) -> Turn<Served> {
+    pub fn open(&mut self, entry: &mut Entry, folder: c_int, name: u64, flags: c_int) -> Turn<Served> {
+        let tid = entry.call.tid;
         let mut path = PathBuf::from(&*String::from_utf8_lossy(&tid.read_path(name).unwrap_or_default()));
         // A JVM would look at the files of all others on the machine.
         if path.to_string_lossy().starts_with("/tmp/hsperfdata_") {
             return Ok(fail(libc::EACCES));
         }
-        if flags & (libc::O_WRONLY | libc::O_TRUNC | libc::O_DIRECTORY | libc::O_PATH) == 0 {
-            if path.is_relative() {
-                let link = if folder == libc::AT_FDCWD { "cwd".to_owned() } else { format!("fd/{folder}") };
-                path = fs::read_link(tid.entry(link)).unwrap_or_default().join(path);
+        if path.is_relative() {
+            let link = if folder == libc::AT_FDCWD { "cwd".to_owned() } else { format!("fd/{folder}") };
+            path = fs::read_link(tid.entry(link)).unwrap_or_default().join(path);
+        }
+        if flags & (libc::O_DIRECTORY | libc::O_PATH) == 0
+            && !["/proc", "/sys", "/dev"].iter().any(|it| path.starts_with(it))
+        {
+            if let Some(served) = self.open_pipe(entry, &path, flags)? {
+                return Ok(served);
             }
-            if !path.starts_with(&self.job.place)
-                && !["/proc", "/sys", "/dev"].iter().any(|it| path.starts_with(it))
-            {
+            if flags & (libc::O_WRONLY | libc::O_TRUNC) == 0 && !path.starts_with(&self.job.place) {
                 self.inputs.insert(path.display().to_string());
             }
         }

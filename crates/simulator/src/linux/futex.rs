@@ -30,6 +30,7 @@ impl Simulation<'_> {
         let clock =
             if has(libc::FUTEX_CLOCK_REALTIME) { libc::CLOCK_REALTIME } else { libc::CLOCK_MONOTONIC };
         match command {
+            libc::FUTEX_WAIT | libc::FUTEX_WAIT_BITSET if !entry.has_waited && clock::is_malformed(tid, time) => Ok(Served::Run),
             libc::FUTEX_WAIT => self.wait_for(entry, own, entry.began.saturating_add(clock::read_time(tid, time, 1))),
             libc::FUTEX_WAIT_BITSET => self.wait_for(entry, own, clock::read_deadline(tid, time, clock, self.job.epoch)),
             libc::FUTEX_WAKE | libc::FUTEX_WAKE_BITSET => Ok(self.wake_at(&own, value as u32)),
@@ -82,7 +83,10 @@ impl Simulation<'_> {
 
     fn wake_if(&mut self, is_meant: impl FnMut(&mut Waiter) -> bool) {
         for waiter in Vec::from_iter(self.futexes.extract_if(.., is_meant)) {
-            self.wake(waiter.tid);
+            // One that its tracer holds finds out later.
+            if let Some(thread) = self.threads.get_mut(&waiter.tid) {
+                thread.wait.take_if(|wait| wait.also != Wakes::Nothing);
+            }
         }
     }
 }

@@ -32,19 +32,7 @@ impl Simulation<'_> {
             let clock = self.processes.get(&process).and_then(|process| process.clock.clone());
             let rng = Rng::new(self.rng.below(u64::MAX), "process");
             let ids = field(&text(tid, "status"), "NSpid:").split('\t').flat_map(str::parse).collect();
-            self.processes.insert(
-                tid,
-                Process {
-                    ids,
-                    parent,
-                    holds_parent: false,
-                    clock,
-                    rng,
-                    steps: 0,
-                    cpu_time: 0,
-                    denied_at: None,
-                },
-            );
+            self.processes.insert(tid, Process { ids, parent, holds_parent: false, clock, rng, cpu_time: 0 });
             process = tid;
         }
         // The first is `PIDFD_THREAD` of Linux 6.9, which works also when the main thread has ended.
@@ -104,8 +92,7 @@ impl Simulation<'_> {
         if let Some(process) = self.processes.get_mut(&process)
             && std::mem::take(&mut process.holds_parent)
         {
-            let parent = process.parent;
-            self.wake(parent);
+            self.threads.entry(process.parent).and_modify(|parent| parent.wait = None);
         }
     }
 
@@ -131,6 +118,12 @@ impl Simulation<'_> {
     }
 
     fn let_die(&mut self, tid: Tid, status: c_int) {
+        // The last thread closes the files.
+        if libc::WIFSTOPPED(status)
+            && self.threads.get(&tid).is_some_and(|it| self.threads_of(it.process).all(|other| other == tid))
+        {
+            self.linger(tid);
+        }
         match self.threads.get_mut(&tid) {
             Some(thread) if libc::WIFSTOPPED(status) => {
                 (thread.is_dying, thread.wait, thread.entry) = (true, None, None);
@@ -224,7 +217,11 @@ impl Simulation<'_> {
             let Ok(thread) = self.thread(*tid) else { continue };
             was_paused |= std::mem::replace(&mut thread.is_paused, is_paused);
             thread.is_signalled = signals.are_pending;
-            thread.wait.take_if(|wait| signals.are_pending && wait.also != Wakes::Nothing);
+            let woken =
+                thread.wait.take_if(|wait| (signals.are_pending || is_paused) && wait.also != Wakes::Nothing);
+            if let Some(entry) = thread.entry.as_mut().filter(|_| is_paused && woken.is_some()) {
+                entry.was_paused = true;
+            }
         }
         if let Some(paused) = self.processes.get(&process).filter(|_| is_paused && !was_paused) {
             self.tell_tracer(paused.parent, process, nested::PAUSED);

@@ -80,6 +80,15 @@ impl Simulation<'_> {
                 // The tracer may have changed or skipped it.
                 thread.entry.iter_mut().zip(tid.call()).for_each(|(entry, call)| entry.call = call);
             }
+            // A watched wait seems to return and to be made again, so that the tracer can give it other arguments.
+            libc::PTRACE_INTERRUPT => {
+                let is_waiting = thread.wait.as_ref().is_none_or(|wait| wait.also != Wakes::Nothing);
+                let entry = thread.entry.as_mut().filter(|entry| entry.has_waited && !entry.is_for_tracer);
+                if let Some(entry) = entry.filter(|_| thread.is_watched && is_waiting) {
+                    entry.is_for_tracer = true;
+                    self.hold_for_tracer(tid, AT_RETURN)?;
+                }
+            }
             libc::PTRACE_GETREGS => {
                 let mut words = [0_u64; size_of::<libc::user_regs_struct>() / 8];
                 // SAFETY: `words` has room for all registers.

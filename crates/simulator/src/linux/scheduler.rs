@@ -138,8 +138,7 @@ impl Simulation<'_> {
             return self.refuse(tid, "is a 32-bit program");
         }
         let is_for_tracer = origin == Origin::Tracer && self.thread(tid)?.tracer.is_some();
-        let mut entry =
-            Entry { call, began: self.now, is_for_tracer, has_waited: false, moved: 0, descriptor: None };
+        let mut entry = Entry::new(call, self.now, is_for_tracer);
         let is_step = self.is_step(&mut entry);
         let rest = self.rest(tid, Some(&call), is_step)?;
         self.process(tid)?.cpu_time += rest + if is_step { STEP } else { 0 };
@@ -147,9 +146,12 @@ impl Simulation<'_> {
         let mut goes_on = delay == 0;
         if is_step {
             self.now += STEP;
-            self.process(tid)?.steps += 1;
             if !self.schedule.add(self.now, &call) {
-                return Err(Halt::End(Ending::Diverged(self.name(tid))));
+                return Err(Halt::End(Ending::Diverged(format!(
+                    "{} in {}",
+                    calls::name(call.number),
+                    self.name(tid)
+                ))));
             }
             let draw = self.rng.below(STALL_EVERY);
             if draw == 0 {
@@ -176,7 +178,7 @@ impl Simulation<'_> {
         let (thread, is_done) = (self.thread(tid)?, matches!(served, Served::Done));
         match served {
             Served::Wait(wait) => {
-                thread.entry = Some(Entry { has_waited: true, descriptor: None, ..entry });
+                thread.entry = Some(Entry { has_waited: true, was_paused: false, descriptor: None, ..entry });
                 (thread.wait, thread.streak) = (Some(wait), Streak::default());
                 return Ok(());
             }

@@ -13,9 +13,12 @@ use tracer::ptrace::Tid;
 
 const IP_LOCAL_PORT_RANGE: c_int = 51;
 pub const SO_BINDTOIFINDEX: c_int = 62;
-const SO_NETNS_COOKIE: c_int = 71;
+pub const SO_NETNS_COOKIE: c_int = 71;
 const SIOCGSKNS: u32 = 0x894c;
+/// States of TCP.
+pub const ESTABLISHED: u8 = 1;
 const SYN_SENT: u8 = 2;
+pub const LISTEN: u8 = 10;
 /// The usual range of ports that the kernel chooses.
 const PORTS: std::ops::Range<u32> = 32_768..61_000;
 /// What TCP would tune by real time, in /proc/sys/net/ipv4.
@@ -68,8 +71,13 @@ pub fn get(socket: &File, level: c_int, name: c_int) -> u64 {
     value
 }
 
+/// The state of TCP; 0 for all other files.
+pub fn state(socket: &File) -> u8 {
+    get(socket, libc::IPPROTO_TCP, libc::TCP_INFO) as u8
+}
+
 pub fn is_connecting(socket: &File) -> bool {
-    get(socket, libc::IPPROTO_TCP, libc::TCP_INFO) as u8 == SYN_SENT
+    state(socket) == SYN_SENT
 }
 
 pub fn connect(socket: &File, address: &[u8]) -> nix::Result<c_int> {

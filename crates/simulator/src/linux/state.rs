@@ -11,6 +11,7 @@ use libc::{c_int, c_short};
 use tracer::ptrace::{Call, Tid};
 
 use super::clock::{self, Page, SECOND};
+use super::lingering::Lingering;
 use super::objects::{Backlog, Descriptor, Streak, Timer, Waiter};
 use super::schedule::Schedule;
 use super::sockets::Sockets;
@@ -28,6 +29,7 @@ pub struct Simulation<'a> {
     pub futexes: Vec<Waiter>,
     pub timers: Vec<Timer>,
     pub sockets: Sockets,
+    pub lingering: Vec<Lingering>,
     /// By the number of the terminal.
     pub terminals: BTreeMap<u32, Backlog>,
     /// For each thread that [traces](super::nested) others: the statuses for which it has not waited yet.
@@ -54,11 +56,8 @@ pub struct Process {
     pub holds_parent: bool,
     pub clock: Option<Rc<Page>>,
     pub rng: Rng,
-    pub steps: u64,
     /// What it is told of its CPU time: that of its steps and its polling.
     pub cpu_time: u64,
-    /// After which step it was denied io_uring.
-    pub denied_at: Option<u64>,
 }
 
 #[derive(Default)]
@@ -98,6 +97,28 @@ pub struct Entry {
     pub moved: u64,
     /// Its first argument, if that was just looked up.
     pub descriptor: Option<Descriptor>,
+    /// The file for which it waits. As in the kernel, that stays open when another thread closes the descriptor.
+    pub held: Option<File>,
+    /// The device and the inode of the named pipe that it waits to open, and the mode of access.
+    pub opens: Option<((u64, u64), c_int)>,
+    /// Whether its process was paused while it waited.
+    pub was_paused: bool,
+}
+
+impl Entry {
+    pub fn new(call: Call, began: u64, is_for_tracer: bool) -> Self {
+        Self {
+            call,
+            began,
+            is_for_tracer,
+            has_waited: false,
+            moved: 0,
+            descriptor: None,
+            held: None,
+            opens: None,
+            was_paused: false,
+        }
+    }
 }
 
 pub struct Wait {
@@ -162,6 +183,7 @@ impl<'a> Simulation<'a> {
             timers: Vec::new(),
             terminals: BTreeMap::new(),
             sockets: Sockets::default(),
+            lingering: Vec::new(),
             tracers: BTreeMap::new(),
             schedule: Schedule::new(job)?,
             inputs: BTreeSet::new(),
@@ -185,10 +207,6 @@ impl<'a> Simulation<'a> {
 
     pub fn is_of_first(&self, tid: Tid) -> bool {
         self.threads.get(&tid).is_some_and(|thread| thread.process == self.first)
-    }
-
-    pub fn wake(&mut self, tid: Tid) {
-        self.threads.entry(tid).and_modify(|thread| thread.wait = None);
     }
 
     /// A copy of a thread's descriptor. While it exists, the thread cannot close the file.

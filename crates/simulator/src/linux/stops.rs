@@ -20,8 +20,6 @@ const LONGEST_COMPUTATION: u64 = 4;
 const LONGEST_WORK: u64 = 20;
 /// Neither counts if the simulated clock has kept up with this share of its CPU time.
 const SLOWEST: u64 = 20;
-/// A process that fails because of a call makes fewer steps after it, to print its error.
-const LAST_WORDS: u64 = 32;
 /// The results by which the kernel says that a call was interrupted and may be repeated (linux/errno.h).
 const RESTARTS: std::ops::RangeInclusive<i64> = -516..=-512;
 const ALWAYS_RESTART: i64 = -513;
@@ -93,12 +91,6 @@ impl Simulation<'_> {
             self.refuse_if_busy(tid, used)?;
         };
         if !libc::WIFSTOPPED(status) || status >> 16 == libc::PTRACE_EVENT_EXIT {
-            let process = self.process(tid)?;
-            let was_denied = process.denied_at.is_some_and(|step| process.steps < step + LAST_WORDS);
-            if was_denied && tid.subject().is_some_and(|status| status.0 != 0) {
-                return self
-                    .refuse(tid, "failed just after it had asked for io_uring, which is not simulated");
-            }
             self.on_death(tid, status);
             return Err(Halt::Gone);
         }
@@ -163,13 +155,17 @@ impl Simulation<'_> {
     pub fn attempt(&mut self, call: &Call, changed: &[(usize, u64)]) -> Turn<Option<i64>> {
         let tid = call.tid;
         changed.iter().for_each(|(index, value)| tid.set_argument(*index, *value));
-        // SAFETY: the request has no data.
-        let _ = unsafe { tid.request(libc::PTRACE_INTERRUPT, 0, 0) };
-        self.advance(tid, Stop::Interrupted)?;
+        self.interrupt(tid)?;
         changed.iter().for_each(|(index, _)| tid.set_argument(*index, call.arguments[*index]));
         let result = tid.result().ok_or(Halt::Gone)?;
         let would_sleep = RESTARTS.contains(&result) || result == -i64::from(libc::EINTR);
         Ok(if would_sleep && self.repeat(tid)? { None } else { Some(result) })
+    }
+
+    /// Lets a thread go on to the end of its call, from where that can be [repeated](Self::repeat).
+    pub fn interrupt(&mut self, tid: Tid) -> Turn<()> {
+        tid.interrupt();
+        self.advance(tid, Stop::Interrupted)
     }
 
     /// Puts a thread before the call that it has attempted, unless a signal interrupts that.

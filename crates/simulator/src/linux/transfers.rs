@@ -1,17 +1,21 @@
 //! Calls that read from one descriptor, write to it or accept from it.
 
 use std::fs::File;
+use std::io::Read as _;
 
 use libc::{POLLIN, POLLOUT, c_int, c_short};
 use nix::fcntl::{FcntlArg, fcntl};
 use nix::sys::statfs::{PROC_SUPER_MAGIC, SYSFS_MAGIC, fstatfs};
 use socket2::SockRef;
-use tracer::ptrace::Tid;
+use tracer::ptrace::{Call, Tid};
 
 use super::clock::{NEVER, RETRY};
 use super::objects::{Descriptor, Kind};
 use super::polls::ready;
 use super::state::{Entry, Served, Simulation, Turn, Wait, Wakes, fail};
+
+/// More than a socket or a pipe holds.
+const MOST_READ: u64 = 8 << 20;
 
 pub fn is_blocking(file: &File) -> bool {
     fcntl(file, FcntlArg::F_GETFL).is_ok_and(|flags| flags & libc::O_NONBLOCK == 0)
@@ -66,6 +70,20 @@ impl Simulation<'_> {
             Some(_) => self.borrow(tid, fd).map(|file| Descriptor { file, kind: Kind::Stream }),
             None => entry.descriptor.take().or_else(|| self.descriptor(tid, fd)),
         };
+        if let Some(held) = entry.held.take() {
+            // A pause ends a wait that has a timeout, or that has something to return (signal(7)).
+            if entry.was_paused && (entry.moved > 0 || deadline(entry, &held, events) != NEVER) {
+                return Ok(if entry.moved > 0 {
+                    Served::Return(entry.moved as i64)
+                } else {
+                    fail(libc::EINTR)
+                });
+            }
+            let is_same = descriptor.as_ref().is_some_and(|now| inode(&now.file) == inode(&held));
+            if !is_same && !self.is_interrupted(tid)? {
+                return self.transfer_closed(entry, (held, events), flags);
+            }
+        }
         let Some(Descriptor { file, kind }) = descriptor else { return Ok(Served::Run) };
         let served = match kind {
             Kind::Random if number == libc::SYS_read => return self.random(tid, buffer, length),
@@ -102,18 +120,73 @@ impl Simulation<'_> {
         Ok(served)
     }
 
+    /// Goes on with a call whose descriptor another thread has closed. The thread cannot name the file any more, so the simulator
+    /// reads for it.
+    fn transfer_closed(
+        &mut self,
+        entry: &mut Entry,
+        mut file: (File, c_short),
+        flags: Option<c_int>,
+    ) -> Turn<Served> {
+        let Call { tid, number, arguments: [_, buffer, length, _, address, _], .. } = entry.call;
+        let until = deadline(entry, &file.0, file.1);
+        if !ready([&file])[0] {
+            return Ok(if self.now < until { wait(entry, file, until) } else { fail(libc::EAGAIN) });
+        }
+        if number != libc::SYS_read && (number, flags, address) != (libc::SYS_recvfrom, Some(0), 0) {
+            return self.refuse(tid, "waits for a descriptor that another thread has closed, in a call for which that is not simulated");
+        }
+        let mut bytes = vec![0; length.min(MOST_READ) as usize];
+        Ok(match file.0.read(&mut bytes) {
+            Ok(count) => tid
+                .write(buffer, &bytes[..count])
+                .map_or(fail(libc::EFAULT), |()| Served::Return(count as i64)),
+            Err(error) => fail(error.raw_os_error().unwrap_or(libc::EIO)),
+        })
+    }
+
+    /// sendfile(2), which an interrupt would keep from doing anything, so it is not [attempted](Self::attempt).
+    fn send_file(&mut self, entry: &mut Entry, file: &File) -> Turn<Option<Served>> {
+        let (tid, count) = (entry.call.tid, entry.call.arguments[3]);
+        loop {
+            tid.set_argument(3, count - entry.moved);
+            let _ = SockRef::from(file).set_nonblocking(true);
+            let result = self.complete(tid);
+            let _ = SockRef::from(file).set_nonblocking(false);
+            let result = result?;
+            tid.set_argument(3, count);
+            entry.moved += result.max(0) as u64;
+            let is_full = result == -i64::from(libc::EAGAIN);
+            let goes_on = is_full || result > 0 && entry.moved < count;
+            if !(goes_on && self.interrupt(tid).and_then(|()| self.repeat(tid))?) {
+                tid.set_result(match entry.moved {
+                    0 if is_full => -i64::from(libc::EINTR),
+                    0 => result,
+                    moved => moved as i64,
+                });
+                return Ok(Some(Served::Done));
+            }
+            if is_full {
+                return Ok(None);
+            }
+        }
+    }
+
     /// `is_whole`: the call returns only when it has transferred all its bytes.
     fn transfer_or_wait(&mut self, entry: &mut Entry, file: (File, c_short), is_whole: bool) -> Turn<Served> {
         let (call, tid) = (entry.call, entry.call.tid);
         let is_ready = ready([&file])[0];
         let is_small = matches!(call.number, libc::SYS_write | libc::SYS_sendto)
             && call.arguments[2] <= libc::PIPE_BUF as u64;
-        // An interrupt would keep sendfile(2) from doing anything.
-        let is_plain = !is_whole && call.number != libc::SYS_recvmmsg || call.number == libc::SYS_sendfile;
+        let is_plain = !is_whole && call.number != libc::SYS_recvmmsg;
         if is_ready && entry.moved == 0 && (is_small || is_plain) {
             return Ok(Served::Run);
         }
-        while !is_plain || self.thread(tid)?.is_signalled {
+        let sends_file = call.number == libc::SYS_sendfile;
+        if sends_file && let Some(served) = self.send_file(entry, &file.0)? {
+            return Ok(served);
+        }
+        while !sends_file && (!is_plain || self.thread(tid)?.is_signalled) {
             let (changed, left) = rest_of(entry).filter(|_| is_whole).unwrap_or_default();
             let Some(result) = self.attempt(&call, &changed)? else { break };
             entry.moved += result.max(0) as u64;
@@ -133,9 +206,18 @@ impl Simulation<'_> {
             // It waits for something that poll(2) does not show, such as room at the receiver of a datagram.
             Served::Wait(Wait::new(until.min(self.now + RETRY), Wakes::Signals))
         } else {
-            Served::Wait(Wait { until, files: vec![file], also: Wakes::Signals })
+            wait(entry, file, until)
         })
     }
+}
+
+fn wait(entry: &mut Entry, file: (File, c_short), until: u64) -> Served {
+    entry.held = file.0.try_clone().ok();
+    Served::Wait(Wait { until, files: vec![file], also: Wakes::Signals })
+}
+
+fn inode(file: &File) -> Option<(u64, u64)> {
+    nix::sys::stat::fstat(file).ok().map(|about| (about.st_dev, about.st_ino))
 }
 
 /// The arguments with which a call transfers what it has not yet, and how much that is.

@@ -157,7 +157,6 @@ fn a_log_that_is_mapped_makes_no_run_valid() {
 #[test]
 fn a_power_loss_neither_hides_a_line_nor_spoils_the_search() {
     let flags = [
-        "--set=cluster.sync-setup=false",
         "--set=load.duration=1s",
         "--set=fault=[{ at = '200ms', for = '100ms', power-loss = 'A' }]",
         "--set=checks={ linearizability = 'reported', forbidden-lines = 'required' }",

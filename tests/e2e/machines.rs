@@ -48,12 +48,13 @@ fn a_power_loss_takes_what_was_not_synced_and_a_node_that_needs_it_does_not_star
         after(script, Spec { checks: "availability = \"reported\"", settle: "100ms", ..writing("recovery") });
     let spec =
         Spec { load: "rate = 20\nduration = \"300ms\"", ..spec }.fault("0s", "10ms", "power-loss = \"B\"");
-    assert_eq!(check(&spec.run().1.expect_code(0).json(), "recovery")["verdict"], "valid");
-    let results = Spec { cluster: "sync-setup = false", ..spec }.run().1.expect_code(1).json();
+    let results = spec.run().1.expect_code(1).json();
     let violation = &check(&results, "recovery")["violations"][0];
     assert_eq!((&violation["kind"], &violation["nodes"]), (&json!("does-not-start"), &json!(["B"])));
     let story = violation["story"].as_str().unwrap();
     assert!(story.contains("2 bytes of `mark`") && story.contains("no mark"), "{story}");
+    let synced = Spec { cluster: "sync-setup = true", ..spec }.run().1.expect_code(0).json();
+    assert_eq!(check(&synced, "recovery")["verdict"], "valid");
 }
 
 #[test]
@@ -66,7 +67,7 @@ fn with_posix_a_synced_file_is_lost_at_a_rename_unless_its_folder_was_synced() {
     let spec = Spec { checks: "availability = \"reported\"", settle: "100ms", ..writing("posix") };
     let spec = Spec { load: "rate = 20\nduration = \"2s\"", ..after(script, spec) };
     let spec = spec.fault("0s", "10ms", "power-loss = { node = \"B\", at-rename = 1, path = \"state\" }");
-    let cluster = "sync-setup = false\nfile-system = \"posix\"";
+    let cluster = "file-system = \"posix\"";
     let results = Spec { cluster, ..spec }.run().1.expect_code(1).json();
     let story = check(&results, "recovery")["violations"][0]["story"].to_string();
     assert!(
@@ -90,6 +91,16 @@ fn a_power_loss_is_a_reboot_and_a_kill_is_not() {
     let (ids, objects): (Vec<&str>, Vec<&str>) = text.lines().filter_map(|line| line.split_once(' ')).unzip();
     assert_eq!(objects, ["0", "0", "3", "6"], "the run ends with a restart");
     assert!(ids[0] != ids[1] && ids[1] == ids[2] && ids[0].len() == ids[1].len(), "{text}");
+}
+
+#[test]
+#[ignore = "slow tier: needs user namespaces"]
+fn the_process_id_of_an_earlier_start_is_not_in_use() {
+    let script = "[ ! -e pid ] || [ ! -e /proc/$(cat pid) ] || exit 3; echo $$ > pid; echo $$ >> pids";
+    let (lab, ended) = after(script, writing("pids")).fault("500ms", "10ms", "kill = \"B\"").run();
+    ended.expect_code(0);
+    let pids = std::fs::read_to_string(lab.folder().join("nodes/B/pids")).unwrap();
+    assert_eq!(histories::sorted(pids.lines()).len(), 3, "the run ends with a restart: {pids}");
 }
 
 #[test]

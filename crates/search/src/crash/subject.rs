@@ -80,7 +80,7 @@ impl Subject {
                 workload.checks.push((name.to_owned(), CheckMode::Optional));
             }
         }
-        let skips_start = match (given.setup.is_empty(), says_synced(given)) {
+        let skips_start = match (given.setup.is_empty(), given.cluster.syncs_setup) {
             (false, _) => Some("crashes before the load, as the steps of [[setup]] are not recorded"),
             (_, true) => Some("crashes before the load, as the workload says sync-setup = true"),
             _ if given.cluster.may_lose_tail && !Plan::new(&given.load, 0, 1).setup().is_empty() => {
@@ -139,12 +139,6 @@ fn must_see_gaps(workload: &Workload) -> Result<(), String> {
         "with may-lose-tail = true, none of the workload's checks would notice a gap in the writes; require one of these in [checks]: {}",
         fitting.join(", ")
     ))
-}
-
-/// Whether the workload says `sync-setup = true`. In a run that is the default, but here it has to be asked for.
-fn says_synced(workload: &Workload) -> bool {
-    let settings = workload.resolved.parse::<toml::Table>().unwrap_or_default();
-    settings.get("cluster").and_then(|cluster| cluster.get("sync-setup")?.as_bool()) == Some(true)
 }
 
 /// Of `text`, and of the size and time of each of these files.

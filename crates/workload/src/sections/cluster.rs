@@ -99,9 +99,8 @@ keys! {
         /// whether a crash may take the latest acknowledged writes, as long as all before some moment are kept. Only
         /// `harness crash` on a single node judges that; elsewhere a violation is then `unknown`
         "may-lose-tail" may_lose_tail: bool = truth().or(false);
-        /// whether all that the nodes have written before the load counts as synced; if not, a power loss can take it. For
-        /// `harness crash` it does only if this key is written
-        "sync-setup" syncs_setup: bool = truth().or(true);
+        /// whether all that the nodes have written before the load counts as synced; if not, a power loss can take it
+        "sync-setup" syncs_setup: bool = truth().or(false);
         /// what a power loss and a failed sync may do to files. `ext4`: names change in one order, and most syncs save them;
         /// `posix`: a name needs a sync of its folder, `O_DIRECT` is no sync, and a failed sync may drop its data for good
         "file-system" file_system: FileSystem =

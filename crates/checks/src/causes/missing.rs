@@ -169,7 +169,8 @@ impl<'f, 'h> Absent<'f, 'h> {
 
     fn was_out(&self) -> Cause {
         let Absent { facts, write, name, .. } = *self;
-        let taken = self.taken.filter(|_| !facts.disk || self.emptied.is_none());
+        // The outage explains nothing if the write came after it.
+        let taken = self.taken.filter(|_| !self.has_arrived && (!facts.disk || self.emptied.is_none()));
         Cause::of(taken.and_then(|taken| was_out(facts, self.node, taken)), |out| {
             let (from, what) = (facts.node_name(write.node), written(write.op));
             format!("{name} was {out} when {from} took {what}, and {}.", self.unseen("that write"))

@@ -18,7 +18,7 @@ struct Unsynced<'h> {
     loss: &'h Fault,
 }
 
-/// Holds if the proof has a write that was acknowledged after the last sync of a file and before a power loss, whose value
+/// Holds if the proof has or reads a write that was acknowledged after the last sync of a file and before a power loss, whose value
 /// was in what that file lost, and that nobody showed between the power loss and the end of the proof. The node must have read that file
 /// again, as it may be a log for people.
 ///
@@ -34,7 +34,11 @@ pub fn explain(run: &Run, violation: &Violation) -> Cause {
     let only_at = violation.nodes.first().filter(|_| violation.kind == "forgotten").map(String::as_str);
     let is_missed =
         |lost: &Unsynced| lost.loss.began_ns < last.invoked_ns && !was_shown(history, lost, last, only_at);
-    let found = proof.iter().rev().flat_map(|write| unsynced(run, write)).find(is_missed);
+    let is_read = |write: &&Op| {
+        write.writes() && proof.iter().any(|read| read.key == write.key && read.value == write.value)
+    };
+    let writes = proof.iter().copied().rev().chain(history.ops.iter().filter(is_read));
+    let found = writes.flat_map(|write| unsynced(run, write)).find(is_missed);
     Cause::of(found, |Unsynced { write, value, node, file, loss }| {
         let what = match write.key.as_deref() {
             Some(key) if write.writes() => format!("{key}={}", word(&value)),

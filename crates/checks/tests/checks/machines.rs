@@ -67,6 +67,13 @@ fn the_cause_of_an_unsynced_write_names_the_file_and_its_last_sync() {
 }
 
 #[test]
+fn a_proof_of_two_reads_has_that_cause_too() {
+    let build = written().read(2, "A", ("k7", Some(412)), "1A", [400, 410]).power_loss("A", r#""412""#, 190);
+    let result = build.read(2, "A", ("k7", None), "", [700, 710]).judged("monotonic-reads");
+    assert!(result.violations[0].cause.contains("its bytes were in `data/wal`"), "{result:?}");
+}
+
+#[test]
 fn a_lost_name_is_no_cause_since_the_write_need_not_have_depended_on_it() {
     let seen = r#"{"of_fault":500,"node":"A","what":"power-loss","writes":2,"syncs":2,"files":[],"names":["creation of node.pid"]}"#;
     let down = written().harm("power-loss", "A", [500, 600]).exit("A", 501, true);

@@ -22,6 +22,17 @@ fn a_write_that_was_confirmed_before_a_restart() {
 }
 
 #[test]
+fn an_outage_is_no_cause_if_the_write_came_after_it() {
+    let told = |messages: Vec<SentWrite>| {
+        let (new, old) = ([("k", 2, "2A")], [("k", 1, "1A")]);
+        let build = two_writes().restart("C", 150, 500);
+        cause(build.ends(&new, &new, &old).parse(), messages, ("convergence", "diverged"))
+    };
+    assert_eq!(told(Vec::new()), "C was down when A took k=2, and has not shown that write since.");
+    assert_eq!(told(vec![answered(sent("A", "C", "2", 600), 601, "200 {}")]), "");
+}
+
+#[test]
 fn a_process_that_ended_before_it_had_sent_a_write() {
     // `sent_ms`: when A sent B another write, and this one.
     let told = |ended_ms: u64, sent_ms: [Option<u64>; 2]| {

@@ -81,11 +81,11 @@ enum Partition {
 
 fn decode(field: &Field<'_>, nodes: &Roster) -> Option<Box<dyn Fault>> {
     if let (Val::Table(table), 1) = (&field.node.val, nodes.len())
-        && table.get("clients").is_some()
+        && table.get("isolate").is_some()
     {
         let section = field.section(&field.path, &[ISOLATE, FROM_CLIENTS])?;
         Target::decode(&section.required("isolate", "isolate = \"all\"")?, nodes)?;
-        if section.field("clients")?.truth()? {
+        if section.required("clients", "clients = true, as one node has no other link")?.truth()? {
             return Some(Box::new(OnlyFromClients));
         }
     }

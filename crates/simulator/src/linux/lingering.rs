@@ -6,18 +6,12 @@ use socket2::SockRef;
 use tracer::ptrace::Tid;
 
 use super::clock::SECOND;
+use super::objects::Lingering;
 use super::polls::ready;
 use super::sockets::{self, SO_NETNS_COOKIE, get};
 use super::state::Simulation;
 
 const TIME_WAIT: u64 = 60 * SECOND;
-
-pub struct Lingering {
-    network: u64,
-    port: u16,
-    until: u64,
-    has_reuse: bool,
-}
 
 fn port(socket: &File) -> Option<u16> {
     Some(SockRef::from(socket).local_addr().ok()?.as_socket()?.port())

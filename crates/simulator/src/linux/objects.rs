@@ -76,3 +76,11 @@ pub struct Backlog {
     pub terminal: File,
     pub bytes: VecDeque<u8>,
 }
+
+/// A port that connections in `TIME_WAIT` keep.
+pub struct Lingering {
+    pub network: u64,
+    pub port: u16,
+    pub until: u64,
+    pub has_reuse: bool,
+}

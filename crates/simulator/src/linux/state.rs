@@ -11,8 +11,7 @@ use libc::{c_int, c_short};
 use tracer::ptrace::{Call, Tid};
 
 use super::clock::{self, Page, SECOND};
-use super::lingering::Lingering;
-use super::objects::{Backlog, Descriptor, Streak, Timer, Waiter};
+use super::objects::{Backlog, Descriptor, Lingering, Streak, Timer, Waiter};
 use super::schedule::Schedule;
 use super::sockets::Sockets;
 use crate::job::{Ending, Job};

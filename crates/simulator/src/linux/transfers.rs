@@ -80,7 +80,8 @@ impl Simulation<'_> {
                 });
             }
             let is_same = descriptor.as_ref().is_some_and(|now| inode(&now.file) == inode(&held));
-            if !is_same && !self.is_interrupted(tid)? {
+            // After a pause or a signal the call is made anew, with what its number names now.
+            if !is_same && !entry.was_paused && !self.is_interrupted(tid)? {
                 return self.transfer_closed(entry, (held, events), flags);
             }
         }

@@ -3,12 +3,13 @@
 //! | case | what is waited for | needs |
 //! |---|---|---|
 //! | `--early` | `--fail-fast` on a run of 60 s that goes wrong at its start | |
+//! | `--stale` | the same at full load, with stale reads | |
 //! | `--starter` | `lab2 --fail-fast` on the starter node | Python |
 //! | `--lost` | commits that Patroni has lost, under `replication` | Patroni, PostgreSQL, etcd |
 //! | `--class` | the grading of 20 submissions by the rubric `lab2`, with their points | Python |
 //! | `--half-class` | the same with every second submission | Python |
 //!
-//! Each case is run once with each binary. Without a case, the first two are.
+//! Each case is run once with each binary. Without a case, `--early` and `--starter` are.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -68,6 +69,10 @@ fn prepare(case: &str, folder: &Path) -> Result<Vec<String>, Error> {
         "--early" => {
             "run concurrent --node '{{ harness }} node lww --bug no-tick' --set load.duration=60s --seed 1 --fail-fast"
         }
+        "--stale" => {
+            "run outage --node '{{ harness }} node lww --bug cached-reads' --set load.rate=0 --set load.clients=24 \
+             --set load.duration=60s --seed 1 --fail-fast"
+        }
         "--starter" => {
             fs::copy(own(STARTER), folder.join("node.py"))?;
             "run lab2 --node 'python3 node.py' --seed 1 --fail-fast"
@@ -99,7 +104,7 @@ fn prepare(case: &str, folder: &Path) -> Result<Vec<String>, Error> {
         }
         _ => {
             return Err(
-                format!("{case}: expected --early, --starter, --lost, --class or --half-class").into()
+                format!("{case}: expected --early, --stale, --starter, --lost, --class or --half-class").into()
             );
         }
     };

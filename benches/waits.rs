@@ -103,9 +103,10 @@ fn prepare(case: &str, folder: &Path) -> Result<Vec<String>, Error> {
             "grade class --rubric lab2 --out grades"
         }
         _ => {
-            return Err(
-                format!("{case}: expected --early, --stale, --starter, --lost, --class or --half-class").into()
-            );
+            return Err(format!(
+                "{case}: expected --early, --stale, --starter, --lost, --class or --half-class"
+            )
+            .into());
         }
     };
     Ok(shell_words::split(line)?)

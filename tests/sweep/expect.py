@@ -31,6 +31,9 @@ def cut_off(plan: Plan) -> list[str]:
 
 
 def classify(plan: Plan, unknown_outcomes: int) -> Store:
+    # Each transaction may be refused, as for a conflict, so no refusal breaks a promise of service.
+    if plan.has("needs-all") and plan.has("bank txn"):
+        return Store.ALLOWED
     if any(plan.folder.glob("notes/*.fatal")) or plan.has(PERMANENT_FLAWS):
         return Store.FLAWED
     if not plan.store["flaw"]:

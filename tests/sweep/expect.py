@@ -4,6 +4,7 @@ from enum import Enum
 
 from plan import Plan
 
+LAST_COPY = "wipe-last-copy corrupt-last-copy"
 BROKEN_PROMISES = "stops errs needs-all empties-log"
 # A store with one of these may never pass, whatever the clients have seen.
 PERMANENT_FLAWS = f"usurper endless-election ignores-tokens {BROKEN_PROMISES}"
@@ -12,6 +13,8 @@ PERMANENT_FLAWS = f"usurper endless-election ignores-tokens {BROKEN_PROMISES}"
 class Store(Enum):
     RIGHT = "right"
     INTERRUPTED = "right, but interrupted"
+    # What it then lacks is excused, so `unknown` may be the right verdict.
+    EMPTIED = "right, loses last copy"
     UNSTRUCK = "flaw never struck"
     # It deviated, but all traces may be overwritten or explained by operations of unknown outcome.
     DOUBTFUL = "flaw left no sure trace"
@@ -19,7 +22,7 @@ class Store(Enum):
     FLAWED = "flawed"
 
     def forbids(self, verdict: str) -> bool:
-        wrong = {Store.RIGHT: "invalid", Store.INTERRUPTED: "invalid", Store.UNSTRUCK: "invalid", Store.FLAWED: "valid"}
+        wrong = {Store.FLAWED: "valid", **dict.fromkeys([Store.RIGHT, Store.INTERRUPTED, Store.EMPTIED, Store.UNSTRUCK], "invalid")}
         return verdict in ("broken", wrong.get(self))
 
 
@@ -31,13 +34,13 @@ def cut_off(plan: Plan) -> list[str]:
 
 
 def classify(plan: Plan, unknown_outcomes: int) -> Store:
-    # Each transaction may be refused, as for a conflict, so no refusal breaks a promise of service.
-    if plan.has("needs-all") and plan.has("bank txn"):
+    # Each operation of these loads may be refused, as for a conflict, so no refusal breaks a promise of service.
+    if plan.has("needs-all") and plan.has("bank txn only-final-reads"):
         return Store.ALLOWED
     if any(plan.folder.glob("notes/*.fatal")) or plan.has(PERMANENT_FLAWS):
         return Store.FLAWED
     if not plan.store["flaw"]:
-        return Store.INTERRUPTED if plan.has("interrupted") else Store.RIGHT
+        return Store.INTERRUPTED if plan.has("interrupted") else Store.EMPTIED if plan.has(LAST_COPY) else Store.RIGHT
     notes = plan.folder / "notes"
     withheld = [int(lines[-1]) for path in notes.glob("*.struck") if (lines := path.read_text().split())]
     # No client may ever come to a node other than the leader.

@@ -8,7 +8,7 @@ from pathlib import Path
 from random import Random
 
 from backends import FIXED_ADDRESS, PORT, in_compose, on_a_host
-from expect import BROKEN_PROMISES
+from expect import BROKEN_PROMISES, LAST_COPY
 from over_grpc import PROTO
 from plan import Plan, ms, python
 from surroundings import own_network
@@ -172,7 +172,6 @@ def from_heal(plan: Plan) -> None:
 BAD_VERSIONS = "mute-version dead-version"
 # Only nodes that have networks of their own, in real time, can have these.
 OF_FRAMES = "packets undeclared-port"
-LAST_COPY = "wipe-last-copy corrupt-last-copy"
 CLIENT = {"client.command": python("programs.py", "client")}
 CUSTOM = {
     "load.mix": {"put": 2, "list": 1},

@@ -126,10 +126,10 @@ pub(super) fn trials(
 fn perform(args: &HuntArgs, workload: &Workload) -> Exit {
     refuse_matrix(workload).map_err(usage)?;
     args.isolation.check(workload)?;
-    SimulateArgs { simulate: args.simulate }.check(workload.offer(), &args.isolation)?;
+    SimulateArgs { simulate: args.simulate }.check(workload.offer())?;
     let out = folder("hunt", workload, args.out.as_deref(), args.partition);
     let (interrupt, trials) = (interrupt()?, trials(&out, args.jobs, &args.isolation)?);
-    let (clocks, how) = match simulate::refusal(workload.offer(), &args.isolation) {
+    let (clocks, how) = match workload.offer().refusal(simulate::NEEDS) {
         _ if args.simulate => (Time::Only(Clock::Simulated), "in simulated time".to_owned()),
         _ if args.real_time => (Time::Only(Clock::Real), "in real time".to_owned()),
         Some(why) => (Time::Only(Clock::Real), format!("in real time, as simulation {why}")),

@@ -78,8 +78,18 @@ impl IsolationArgs {
             // If private networks are not permitted, the run reports that.
             let _ = network::machine::prepare();
         }
+        self.options(false)
+    }
+
+    /// The same for a run in the simulator, which has a network of its own. This process stays in its network, in which simulations
+    /// share out the cores.
+    pub fn for_simulation(&self) -> Result<Options, (u8, String)> {
+        self.options(true)
+    }
+
+    fn options(&self, is_simulated: bool) -> Result<Options, (u8, String)> {
         Ok(Options {
-            isolation: isolate(self).map_err(|why| (EXIT_BROKEN, why))?,
+            isolation: isolate(self, is_simulated).map_err(|why| (EXIT_BROKEN, why))?,
             hidden: self.hide.clone(),
             interrupt: interrupt()?,
             results: PathBuf::new(),
@@ -87,7 +97,7 @@ impl IsolationArgs {
             rerun: String::new(),
             cell: Vec::new(),
             ends_at: None,
-            is_simulated: false,
+            is_simulated,
             trial: None,
         })
     }
@@ -104,12 +114,15 @@ pub fn fail((code, why): (u8, String)) -> u8 {
 }
 
 /// Moves this process to its own network, and tests which isolation is supported; `None` if it was not requested.
-fn isolate(args: &IsolationArgs) -> Result<Option<Isolation>, String> {
+fn isolate(args: &IsolationArgs, is_simulated: bool) -> Result<Option<Isolation>, String> {
     if !args.is_asked() {
         return Ok(None);
     }
-    let entered = sandbox::run_network::enter();
+    let entered = if is_simulated { Ok(false) } else { sandbox::run_network::enter() };
     let mut isolation = sandbox::probe().map_err(|error| error.to_string())?;
+    if is_simulated {
+        isolation = isolation.in_simulation();
+    }
     if let (false, Err(error)) = (isolation.network, entered) {
         let why = format!("no private network can be created: {error}");
         if !sandbox::is_refusal(&error) {

@@ -92,6 +92,8 @@ enum Command {
     Simulated {
         folder: PathBuf,
         file: PathBuf,
+        sandbox: Option<String>,
+        hidden: Vec<PathBuf>,
     },
     /// Run a node on a host; started by the harness itself
     #[command(hide = true)]
@@ -169,7 +171,9 @@ fn perform(command: Command) -> exit::Exit {
         Command::Man(args) => manual::man(&args, self::command()),
         Command::Replay(args) => replay::main(&args),
         Command::Simulator => simulate::simulator(),
-        Command::Simulated { folder, file } => simulate::simulated(&folder, &file),
+        Command::Simulated { folder, file, sandbox, hidden } => {
+            simulate::simulated(&folder, &file, sandbox.as_deref(), hidden)
+        }
         Command::Warden => Ok(warden::main()),
         Command::Agent { home } => Ok(agent::main(home)),
     }

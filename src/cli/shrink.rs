@@ -130,10 +130,7 @@ fn load(args: &ShrinkArgs) -> Result<(Failure, Option<u64>), String> {
         show_errors(&errors);
         "the workload of that run is not valid here; `--node`, `--var` and `--set` change it".to_owned()
     })?;
-    args.isolation
-        .check(&workload)
-        .and(args.clock.check(workload.offer(), &args.isolation))
-        .map_err(|(_, why)| why)?;
+    args.isolation.check(&workload).and(args.clock.check(workload.offer())).map_err(|(_, why)| why)?;
     if workload.faults.is_empty() && !results.faults.is_empty() {
         return Err(format!(
             "{shown}: its faults were made by hand; save them as a workload in the lab, and run that"
@@ -204,7 +201,7 @@ fn perform(
     trials.flags = args.isolation.all_flags();
     let clock = Clock::simulated_if(args.clock.simulate);
     trials.date_s = date_s.unwrap_or(trials.date_s);
-    if failure.results.isolation.is_some() && !args.isolation.is_asked() && !args.clock.simulate {
+    if failure.results.isolation.is_some() && !args.isolation.is_asked() {
         trials.flags.push("--isolation=auto".to_owned());
     }
     let board = Board::new(ProgressMode::choose(args.quiet));

@@ -1,13 +1,12 @@
 //! `--simulate`, and the two hidden commands behind it.
 
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use clap::Args;
 
 use super::EXIT_VALID;
 use super::exit::{Exit, broken, usage};
 use super::isolation::IsolationArgs;
-use checks::offer::ISOLATED;
 use checks::{Capability, Offer};
 use reports::progress::ProgressMode;
 use run::options::Options;
@@ -24,8 +23,9 @@ pub struct SimulateArgs {
 }
 
 impl SimulateArgs {
-    pub fn check(self, offer: Offer, isolation: &IsolationArgs) -> Result<(), (u8, String)> {
-        refusal(offer, isolation)
+    pub fn check(self, offer: Offer) -> Result<(), (u8, String)> {
+        offer
+            .refusal(NEEDS)
             .filter(|_| self.simulate)
             .map_or(Ok(()), |why| Err(usage(format!("--simulate {why}"))))
     }
@@ -35,18 +35,15 @@ impl SimulateArgs {
     }
 }
 
-/// Why a run cannot be simulated, as words that follow a name for that.
-pub(super) fn refusal(offer: Offer, isolation: &IsolationArgs) -> Option<String> {
-    offer.with(&ISOLATED, isolation.is_asked()).refusal(NEEDS)
-}
-
 pub(super) fn simulator() -> Exit {
     simulator::serve().map(|()| EXIT_VALID).map_err(broken)
 }
 
-pub(super) fn simulated(folder: &Path, file: &Path) -> Exit {
+/// `sandbox`: what the first harness has found of it, as JSON.
+pub(super) fn simulated(folder: &Path, file: &Path, sandbox: Option<&str>, hidden: Vec<PathBuf>) -> Exit {
+    let isolation = sandbox.map(serde_json::from_str).transpose().map_err(broken)?;
     // It does the same whether or not anybody sees its progress.
     let options = IsolationArgs::default().enter(false)?;
-    let options = Options { progress: ProgressMode::Lines, is_simulated: true, ..options };
+    let options = Options { progress: ProgressMode::Lines, is_simulated: true, isolation, hidden, ..options };
     simulated::perform_inside(folder, file, &options).map(|()| EXIT_VALID).map_err(broken)
 }

@@ -73,10 +73,9 @@ pub static SHARDS: Setting =
 pub static IMAGES: Setting = Setting { name: "nodes in images", key: "cluster.image", lacks: &[Simulator] };
 pub static HOST_NETWORK: Setting =
     Setting { name: "nodes on this machine's network", key: "cluster.host-network", lacks: &[Simulator] };
-pub static ISOLATED: Setting = Setting { name: "isolated nodes", key: "isolation", lacks: &[Simulator] };
 pub static PACKETS: Setting = Setting { name: "TCP as packets", key: "cluster.tcp", lacks: &[Simulator] };
-pub static SETTINGS: [&Setting; 9] =
-    [&HOSTS, &EXTERNAL, &FAILOVER, &MEMBERS, &SHARDS, &IMAGES, &HOST_NETWORK, &ISOLATED, &PACKETS];
+pub static SETTINGS: [&Setting; 8] =
+    [&HOSTS, &EXTERNAL, &FAILOVER, &MEMBERS, &SHARDS, &IMAGES, &HOST_NETWORK, &PACKETS];
 
 impl Setting {
     /// The first of `needs` that it lacks.

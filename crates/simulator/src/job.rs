@@ -26,6 +26,8 @@ pub struct Job {
     /// The [`SCHEDULE`] of an earlier execution, which this one must follow.
     pub expected: Option<PathBuf>,
     pub stop_at: Option<u64>,
+    /// The bytes that all processes together may use. Nothing inside can stop a thread that allocates and never waits.
+    pub most_memory: Option<u64>,
     /// The environment variable that says to which node a process belongs.
     pub label: String,
 }

@@ -49,7 +49,7 @@ pub fn main(args: &RunArgs) -> Exit {
     let all = || workloads.iter().flat_map(|cells| &cells.list).map(|(_, workload)| workload);
     for workload in all() {
         args.isolation.check(workload)?;
-        args.time.check(workload.offer(), &args.isolation)?;
+        args.time.check(workload.offer())?;
     }
     let lack = |need| all().any(|workload| !workload.offer().has(need));
     // Workloads with the same fixed ports cannot run in parallel, unless each run has its own network.
@@ -79,7 +79,10 @@ pub fn main(args: &RunArgs) -> Exit {
         let interrupt = interrupt()?;
         return Ok(side_by_side::run(args, files, if is_ordered { 1 } else { jobs }, &|| interrupt.asked()));
     };
-    let options = args.isolation.enter(all().all(Workload::has_networks) && !args.time.simulate)?;
+    let options = match args.time.simulate {
+        true => args.isolation.for_simulation()?,
+        false => args.isolation.enter(all().all(Workload::has_networks))?,
+    };
     let code = series::run(args, cells, &options, row);
     if args.part.is_some() {
         side_by_side::hand_over(row);

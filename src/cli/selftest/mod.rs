@@ -71,7 +71,7 @@ pub struct SelftestArgs {
 
 /// Runs `harness selftest`. Exit codes: 0 if all cases had the expected result, else 1.
 pub fn main(args: &SelftestArgs) -> Exit {
-    args.time.check(checks::Offer::default(), &args.isolation)?;
+    args.time.check(checks::Offer::default())?;
     let cases = selected(args).map_err(usage)?;
     let workloads = unpack(&args.results).map_err(broken)?;
     let Some(rows) = run_all(args, &cases, &workloads).map_err(broken)? else {

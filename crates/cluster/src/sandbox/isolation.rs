@@ -41,6 +41,15 @@ impl Isolation {
         self.files && self.signals && self.missing_namespaces().is_empty()
     }
 
+    /// What holds in the simulator, which has its own network and hides the control groups.
+    #[must_use]
+    pub fn in_simulation(mut self) -> Self {
+        let states =
+            [("net", IN_FORCE), ("memory", "watched"), ("cpu", "not: computation takes no simulated time")];
+        self.parts.extend(states.map(|(part, state)| (part.to_owned(), state.to_owned())));
+        Self { network: true, groups: false, ..self }
+    }
+
     /// `ipc, mount not in force: ` and the reason; empty if nodes have all namespaces.
     pub fn missing_namespaces(&self) -> String {
         let mut reasons: BTreeMap<&str, Vec<&str>> = BTreeMap::new();

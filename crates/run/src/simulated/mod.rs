@@ -25,6 +25,9 @@ use workload::{Overrides, Workload};
 /// In this file the second harness hands over its outcome, and when its history began by the simulated clock.
 const HANDOVER: &str = "outcome.json";
 
+/// What all processes of a simulation in the sandbox may use beyond the limit of one node, in bytes.
+const SPARE_MEMORY: u64 = 1 << 30;
+
 /// When the simulated clock of the run in `folder` began, in seconds since 1970.
 pub fn date_s(folder: &Path) -> Option<u64> {
     serde_json::from_slice::<Record>(&fs::read(folder.join(record::FILE_NAME)).ok()?)
@@ -43,8 +46,14 @@ pub fn perform_inside(folder: &Path, file: &Path, options: &Options) -> io::Resu
 }
 
 pub(crate) fn perform((workload, options, folder): (&Workload, &Options, &Folder)) -> io::Result<Outcome> {
-    let (mut record, started) = (Record::new(workload, options.trial)?, SystemTime::now());
-    let job = record.job(folder.root());
+    let (mut record, started) = (Record::new(workload, options)?, SystemTime::now());
+    let mut job = record.job(folder.root());
+    if options.isolation.is_some() {
+        // They are not stored, as in a grading they name the other submissions.
+        job.argv.extend(options.hidden.iter().map(|path| path.display().to_string()));
+        let limits = workload.layout().of_nodes().filter_map(|spec| spec.limits.memory);
+        job.most_memory = limits.max().map(|most| most.saturating_add(SPARE_MEMORY));
+    }
     let report = Session::start(&job)?.report(options);
     for entry in fs::read_dir(folder.nodes())?.flatten() {
         if entry.path().extension().is_some_and(|it| it == "host") {
@@ -74,6 +83,10 @@ pub(crate) fn perform((workload, options, folder): (&Workload, &Options, &Folder
     if workload.layout().of_nodes().any(|spec| spec.limits.memory.is_some()) {
         let what = "computation takes no simulated time, so the limit on memory does not see what is freed before a node next waits";
         outcome.notes.push(what.to_owned());
+    }
+    if options.isolation.is_some() {
+        // A fingerprint would tell a node of files that it may name but not read.
+        report.inputs.retain(|path| Some(path) == job.argv.first());
     }
     // They run outside the simulation, but the stored verdict is theirs.
     let checkers = workload.checkers.iter().flat_map(|it| it.command.iter().map(|word| it.dir.join(word)));

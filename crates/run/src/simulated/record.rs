@@ -10,6 +10,7 @@ use procfs_core::FromRead as _;
 use serde::{Deserialize, Serialize};
 
 use crate::folder::Folder;
+use crate::options::Options;
 use histories::seed::Rng;
 use reports::results::json_text;
 use simulator::{Job, Report};
@@ -59,7 +60,9 @@ pub struct Record {
 }
 
 impl Record {
-    pub fn new(workload: &Workload, trial: Option<u64>) -> io::Result<Self> {
+    pub fn new(workload: &Workload, options: &Options) -> io::Result<Self> {
+        let (trial, sandbox) =
+            (options.trial, options.isolation.as_ref().map(serde_json::to_string).transpose()?);
         let is_empty = |folder: &&str| fs::read_dir(folder).is_ok_and(|mut entries| entries.next().is_none());
         let place = Path::new(COVERED.into_iter().find(is_empty).unwrap_or(COVERED[5])).join("simulated-run");
         // The file of a search's trial has a random name, and will be gone. Nothing in it is relative.
@@ -75,7 +78,7 @@ impl Record {
         let (env, named): (Vec<_>, Vec<_>) = environment().into_iter().partition(is_setting);
         let date_s = trial.map_or_else(now_s, Ok)?;
         Ok(Self {
-            argv: argv.map(|word| word.display().to_string()).into(),
+            argv: argv.map(|word| word.display().to_string()).into_iter().chain(sandbox).collect(),
             env: env.into_iter().collect(),
             named: named.into_iter().map(|(name, value)| (name, outline(&value))).collect(),
             epoch_s: Some(date_s.saturating_sub(Job::BOOTED_FOR_S)),
@@ -130,6 +133,7 @@ impl Record {
             is_scratch: false,
             expected: None,
             stop_at: None,
+            most_memory: None,
             label: cluster::NODE_VARIABLE.to_owned(),
         }
     }

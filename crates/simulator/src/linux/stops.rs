@@ -89,6 +89,10 @@ impl Simulation<'_> {
                 );
             }
             self.refuse_if_busy(tid, used)?;
+            if let Some(most) = self.job.most_memory.filter(|most| self.memory() > *most) {
+                return self
+                    .refuse(tid, &format!("runs while the simulation has outgrown {} MiB", most >> 20));
+            }
         };
         if !libc::WIFSTOPPED(status) || status >> 16 == libc::PTRACE_EVENT_EXIT {
             self.on_death(tid, status);
@@ -102,6 +106,12 @@ impl Simulation<'_> {
             (0, signal) => Stop::Signal(signal),
             (event, _) => Stop::Birth { holds_parent: event == libc::PTRACE_EVENT_VFORK },
         })
+    }
+
+    /// The resident bytes of all processes.
+    fn memory(&self) -> u64 {
+        let pages = |process: &Tid| text(*process, "statm").split(' ').nth(1)?.parse::<u64>().ok();
+        self.processes.keys().filter_map(pages).sum::<u64>() * 4096
     }
 
     /// Computation takes no simulated time, so a thread that does little else would keep the run from ending. `used`: its CPU time.

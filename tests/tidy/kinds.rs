@@ -3,6 +3,7 @@
 
 use std::collections::BTreeSet;
 
+use checks::evidence::Situation;
 use checks::{Mistake, kinds, names};
 use regex::Regex;
 
@@ -23,7 +24,7 @@ fn every_kind_of_violation_has_an_entry_and_every_entry_a_check() {
             words.extend(word.captures_iter(&text).map(|found| found[1].to_owned()));
         }
     }
-    let known = [names(), Mistake::ALL.map(Mistake::name).to_vec()].concat();
+    let known = [names(), Mistake::ALL.map(Mistake::name).to_vec(), Situation::NAMES.to_vec()].concat();
     let is_kind =
         |word: &&String| word.contains('-') && !known.contains(&word.as_str()) && !others.is_match(word);
     let unlisted = words.iter().filter(is_kind).filter(|word| kinds::of(word).is_none());

@@ -239,7 +239,7 @@ impl<'a> Running<'a> {
         let stage = self.stage();
         let Stage { workload, shared, plan, epoch, runtime, .. } = stage;
         let mut requests = requests::start(
-            &workload.requests,
+            (&workload.requests, workload.requests_overlap),
             shared.plan.replicas(),
             (&shared.targets, plan),
             epoch,

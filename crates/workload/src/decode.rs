@@ -18,9 +18,10 @@ use super::{ClusterSpec, Overrides, Settle, Workload, WorkloadErrors, compose, r
 use crate::fault::roles::Role;
 use crate::fault::when::When;
 use crate::fault::{chaos, command, schedule};
+use checks::evidence::Situation;
 use checks::{CHECKS, CheckMode, Need};
 use clients::load::{LoadSpec, Route};
-use config::types::{by_hand, scalar, text, texts, whole};
+use config::types::{by_hand, one_of, scalar, text, texts, truth, whole};
 use config::{Keys, Node, Origin, Problem, Section, Sink, Source, Table, Val, keys, table_schema};
 use histories::history::Harm;
 
@@ -68,6 +69,10 @@ keys! {
         "load" = by_hand(load::schema).or("{}");
         /// single requests beside the load, recorded and checked like all others
         "request" = RequestKeys::table().list("tables");
+        /// whether each of them is sent at its time, even if an earlier one to its node has no answer yet
+        "requests-overlap" requests_overlap: bool = truth().or_empty();
+        /// what the faults and requests are to bring about; a run in which one does not occur is not valid
+        "situations" situations: Vec<Situation> = one_of(&Situation::ALL).list("situations").or_empty();
         /// faults at fixed times; each has `at` and exactly one kind, such as `kill`
         "fault" = by_hand(schedule::schema);
         /// a schedule of faults chosen at random by the seed, in addition to those at fixed times;
@@ -126,7 +131,10 @@ pub(super) fn decode_changed(
         problems.extend(config::set(&mut root, set).err());
         sections::each_node::give_way(&mut root, set);
     }
-    for name in ["fault", "chaos", "request", "director"].into_iter().filter(|_| overrides.ignores_faults) {
+    for name in ["fault", "chaos", "request", "situations", "director"]
+        .into_iter()
+        .filter(|_| overrides.ignores_faults)
+    {
         // It need not be there.
         let _ = config::unset(&mut root, name);
     }
@@ -219,7 +227,8 @@ fn decode_all(root: &Table, path: &Path, overrides: &Overrides, sink: &Sink<'_>)
     let workload_dir = folder_of(path);
 
     let name = name(&top, path, sink);
-    let Document { about, seed: file_seed, settle } = Document::read_leniently(&top)?;
+    let Document { about, seed: file_seed, settle, requests_overlap, situations } =
+        Document::read_leniently(&top)?;
     let vars = vars::decode(top.field("vars").as_ref(), &harness_word());
 
     let cluster_section = section(&top, "cluster", ClusterSpec::keys(), "nodes and command");
@@ -414,6 +423,8 @@ fn decode_all(root: &Table, path: &Path, overrides: &Overrides, sink: &Sink<'_>)
         traced: crate::fault::traced(&faults),
         faults,
         requests: requests?,
+        requests_overlap,
+        situations,
         settle: Settle { at_most: settle.at_most.max(settle.within), ..settle },
         promises,
         may_restart,

@@ -296,6 +296,9 @@ pub struct Workload {
     pub traced: Traced,
     /// `[[request]]`, in order of time.
     pub requests: Vec<ScheduledRequest>,
+    /// Whether each of them has a client of its own.
+    pub requests_overlap: bool,
+    pub situations: Vec<checks::evidence::Situation>,
     /// `[settle]`
     pub settle: Settle,
     /// `[promises]`. [`Self::promised`] has all of them.

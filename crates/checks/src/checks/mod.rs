@@ -11,6 +11,7 @@ mod elections;
 mod forbidden_lines;
 mod goals;
 pub(crate) mod kafka;
+mod known_leader;
 mod leader;
 mod log;
 mod lww;
@@ -53,6 +54,7 @@ static OF_RUNS: &[&Check] = &[
     &quorum::QUORUM,
     &leader::LEADER,
     &elections::ELECTIONS,
+    &known_leader::KNOWN_LEADER,
     &monotonic_copies::MONOTONIC_COPIES,
     &staleness::STALENESS,
     &availability::AVAILABILITY,

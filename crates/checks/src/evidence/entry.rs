@@ -31,7 +31,7 @@ pub enum Because {
     Heal,
     /// Replicas that should agree.
     Agreement,
-    /// Single requests that set up a scenario.
+    /// Single requests that set up a scenario, and the situations that it must bring about.
     Premise,
     Version,
     Watcher,

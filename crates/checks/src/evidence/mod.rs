@@ -12,6 +12,7 @@ mod losses;
 mod operations;
 mod requests;
 mod sights;
+mod situations;
 mod understood;
 mod versions;
 mod watchers;
@@ -21,6 +22,7 @@ pub use self::entry::{Because, Entry};
 pub use self::faults::{Untested, untested};
 pub(crate) use self::losses::looks_for_losses;
 pub(crate) use self::sights::earned;
+pub use self::situations::Situation;
 pub use self::watchers::shut_out;
 use crate::{Checked, Run};
 
@@ -34,6 +36,7 @@ pub fn of(run: &Run, checked: &[Checked]) -> Vec<Entry> {
     entries.extend(ending::entries(run));
     entries.extend(understood::entry(run));
     entries.extend(requests::entries(run));
+    entries.extend(situations::entries(run));
     entries.extend(losses::entry(run, &decided));
     entries.extend(watchers::entry(run, &decided));
     entries

@@ -183,6 +183,38 @@ fn one_request_of_a_premise_must_succeed() {
 }
 
 #[test]
+fn a_declared_situation_must_occur() {
+    let occurs = |situation: &str, build: Build| {
+        let declared = json!({"nodes": NODES, "load": "register", "situations": [situation]});
+        let build = Build { contract: declared.to_string(), ..build };
+        !open(&ended(read_at(build, "k1", "ABC"), json!({}))).contains(&Because::Premise)
+    };
+    for (other, expected) in [(2, true), (3, false)] {
+        let build = loaded().status(8, "A", "candidate", Some(2), [100, 101]);
+        assert_eq!(occurs("split-vote", build.status(9, "B", "leader", Some(other), [110, 111])), expected);
+        let build = loaded().write_as("ok", 7, "A", ("k2", 71), "2@A", [100, 101]);
+        assert_eq!(
+            occurs("tie", build.write_as("ok", 8, "B", ("k2", 72), &format!("{other}@B"), [100, 101])),
+            expected
+        );
+    }
+    for (last_role, expected) in [("leader", true), ("follower", false)] {
+        let build = loaded().status(8, "A", "leader", Some(1), [100, 101]).status(
+            9,
+            "B",
+            "leader",
+            Some(2),
+            [110, 111],
+        );
+        let build = build.status(8, "A", last_role, Some(1), [120, 121]);
+        assert_eq!(
+            occurs("stale-leader", build.write_as("fail", 7, "A", ("k2", 71), "", [130, 131])),
+            expected
+        );
+    }
+}
+
+#[test]
 fn replicas_that_have_agreed_must_stay_so() {
     let after = |how: &str, relapses: u32| {
         let settled = json!({"how": how, "missing": 0, "took_ms": 1, "unchanged_ms": 1, "starved_ms": 0});

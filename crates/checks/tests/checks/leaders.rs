@@ -337,3 +337,22 @@ fn elections_are_valid_only_if_a_follower_was_cut_off() {
     assert_eq!(verdict(&["B→A", "B→C"]), Verdict::Valid);
     assert_eq!(verdict(&["B→C"]), Verdict::Unknown);
 }
+
+#[test]
+fn a_follower_that_can_talk_to_the_leader_must_come_to_name_it() {
+    let judged = |from_ms: u64, cut_ms: u64| {
+        let mut build =
+            quorum("disk", 2, 2).elect_within(2_000).cut(&["A→C", "B→C", "C→A", "C→B"], cut_ms, 19_000);
+        build = build.statuses([("leader", 1), ("follower", 1), ("follower", 1)], [100, 5_000]);
+        for (ms, event) in &mut build.events {
+            if *ms >= from_ms || !event.contains(r#""node":"C""#) {
+                *event = event.replace(r#""term":1"#, r#""term":1,"leader":"A""#);
+            }
+        }
+        let build = build.does(1, "A", Said::write("k", 1, "1", TERM_1), [200, 210]);
+        (build.judge("known-leader").verdict, build.kinds("known-leader").len())
+    };
+    assert_eq!(judged(1_500, 18_000), (Verdict::Valid, 0));
+    assert_eq!(judged(9_000, 18_000), (Verdict::Invalid, 1));
+    assert_eq!(judged(9_000, 50), (Verdict::Valid, 0));
+}

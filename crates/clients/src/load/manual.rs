@@ -30,6 +30,14 @@ impl ManualClient {
         Some(Self { targets: Arc::clone(targets), place, process, stride, client, token: None })
     }
 
+    /// Another client of its node, for one operation. It takes over this one's process, which goes on as a new one.
+    pub fn split_off(&mut self) -> Option<Self> {
+        let (targets, client) = (Arc::clone(&self.targets), self.targets.client(self.place)?);
+        let other = Self { targets, client, token: None, ..*self };
+        self.process += self.stride;
+        Some(other)
+    }
+
     /// Performs one operation; also returns the request and the answer as text.
     pub async fn perform(&mut self, request: &SingleRequest) -> (Answer, Exchange) {
         let SingleRequest { op, key, value } = request;

@@ -148,6 +148,9 @@ pub struct Declared {
     /// The single requests that set up its scenario.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub premises: Vec<Premise>,
+    /// What must occur, by the names in `situations` of the workload.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub situations: Vec<String>,
     /// The kinds of fault that `[chaos]` and the director were given. Each has to happen.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub planned: Vec<String>,

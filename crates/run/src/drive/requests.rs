@@ -10,9 +10,9 @@ use tokio::task::JoinSet;
 use clients::load::{ManualClient, Plan, Targets};
 use workload::ScheduledRequest;
 
-/// `requests` are in order of time. Those to one node share a client and are sent one after another.
+/// `requests` are in order of time. Those to one node share a client and are sent one after another, unless they `overlap`.
 pub(crate) fn start(
-    requests: &[ScheduledRequest],
+    (requests, overlap): (&[ScheduledRequest], bool),
     nodes: &[String],
     (targets, plan): (&Arc<Targets>, &Plan),
     epoch: Instant,
@@ -23,9 +23,14 @@ pub(crate) fn start(
         let (queue, mut due) = mpsc::unbounded_channel();
         queues.push(queue);
         let send = async move {
+            let mut under_way = JoinSet::new();
             while let Some(request) = due.recv().await {
-                client.perform(&request).await;
+                match overlap.then(|| client.split_off()).flatten() {
+                    Some(mut own) => drop(under_way.spawn(async move { drop(own.perform(&request).await) })),
+                    None => drop(client.perform(&request).await),
+                }
             }
+            under_way.join_all().await;
         };
         tasks.spawn_on(send, runtime.handle());
     }

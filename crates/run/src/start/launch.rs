@@ -67,6 +67,8 @@ pub fn system(
         declared.planned = histories::sorted(planned.map(str::to_owned));
         declared.simulated = options.is_simulated;
         declared.premises = workload.requests.iter().filter_map(|request| request.declared()).collect();
+        declared.situations =
+            workload.situations.iter().map(|situation| situation.name().to_owned()).collect();
     });
     recorder.nemesis(None, &Event::Phase(Phase::Setup));
     workload.cluster.doubts.iter().for_each(|why| _ = recorder.doubt(why));

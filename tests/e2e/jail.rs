@@ -368,17 +368,35 @@ fn sandboxes_need_no_privileges_as_root() {
 }
 
 /// Ubuntu 24.04 creates a user namespace for everybody, but then refuses its ids. Here that is because of a read-only /proc.
-fn shares_the_network(isolation: &str) {
+fn without_namespaces(lab: &Lab, more: &[&str]) -> Output {
     require_root();
     let refusing = format!(
         "mount --bind /proc /proc && mount -o remount,bind,ro /proc && \
          exec setpriv --reuid {NOBODY} --regid {NOBODY} --clear-groups \"$0\" \"$@\""
     );
-    let lab = lab_of(&Spec::new("no-ids"));
     std::os::unix::fs::chown(lab.dir.path(), Some(NOBODY), Some(NOBODY)).unwrap();
     let mut command = Command::new("unshare");
     command.args(["-m", "sh", "-c", &refusing, crate::common::harness()]).env("HOME", lab.dir.path());
-    let output = by(&lab, command, &["--isolation", isolation, "--set", "cluster.limits.processes=100"]);
+    by(lab, command, more)
+}
+
+#[test]
+#[ignore = "slow tier: needs root"]
+fn data_that_a_node_has_kept_without_namespaces_is_no_violation_as_root() {
+    let head = "sh -c 'mkdir -p $HOME/$4 && cd $HOME/$4 && exec \"$0\" \"$@\"' {{ node }}".to_owned();
+    let lab = lab_of(&Spec { head, ..Spec::new("kept") });
+    let [first, second] = [(); 2].map(|()| without_namespaces(&lab, &[]));
+    assert_eq!([first.status.code(), second.status.code()], [Some(0), Some(4)], "{first:?} {second:?}");
+    assert!(
+        String::from_utf8_lossy(&second.stdout).contains("remove the files of earlier runs"),
+        "{second:?}"
+    );
+}
+
+fn shares_the_network(isolation: &str) {
+    let lab = lab_of(&Spec::new("no-ids"));
+    let output =
+        without_namespaces(&lab, &["--isolation", isolation, "--set", "cluster.limits.processes=100"]);
     let said = String::from_utf8_lossy(&output.stderr);
     let results: Json =
         serde_json::from_slice(&output.stdout).unwrap_or_else(|error| panic!("{error}: {said}"));

@@ -210,6 +210,11 @@ impl RunContext {
         of_jobs.chain(way_out).chain(self.foreign_writer()).collect()
     }
 
+    /// Whether nodes write to the real files of this machine, as they have no namespaces.
+    pub(crate) fn has_common_files(&self) -> bool {
+        self.plan.ids.iter().any(|id| self.hosts.of(id).is_none())
+    }
+
     /// A job or a container without clients may have written the load's keys, unless those have a prefix of their own.
     fn foreign_writer(&self) -> Option<String> {
         let (plan, replicas) = (&self.plan, self.plan.replicas());

@@ -12,7 +12,7 @@ use workload::Workload;
 /// How many of the load's first keys are read at each node.
 const MOST_KEYS: usize = 16;
 
-/// Which node holds data under a key of the load, from an earlier run on its host or from a job. With the remedy.
+/// Which node holds data under a key of the load, from an earlier run or from a job. With the remedy.
 pub(crate) async fn before_the_load(
     System { shared, plan, .. }: &System,
     workload: &Workload,
@@ -22,6 +22,10 @@ pub(crate) async fn before_the_load(
         None if shared.backend.keeps_old_files() => {
             "What a node writes outside its own folder stays on its host: remove the files of earlier runs there, or let the node use \
              a relative path"
+        }
+        None if workload.has_networks() && shared.has_common_files() => {
+            "Without namespaces, what a node writes outside its working directory stays on this machine: remove the files of earlier \
+             runs, and let the node use a relative path"
         }
         None => return None,
     };

@@ -37,7 +37,8 @@ pub fn any(arguments: &[PathBuf]) -> Vec<PathBuf> {
         let own = PathBuf::from(format!("{}.toml", file.display()));
         Some(if own.is_file() { own } else { built_in::path(&name) })
     };
-    workloads(arguments, Notes::Print).into_iter().map(|file| of_other_kind(&file).unwrap_or(file)).collect()
+    let files = workloads(arguments, Notes::Print).into_iter();
+    files.map(|file| of_assignment(&file).or_else(|| of_other_kind(&file)).unwrap_or(file)).collect()
 }
 
 /// The file for a command that takes one workload.
@@ -49,8 +50,17 @@ pub fn workload(argument: &Path) -> PathBuf {
 
 /// The file that `--rubric` means.
 pub fn rubric(argument: &Path, notes: Notes) -> PathBuf {
+    if let Some(rubric) = of_assignment(argument) {
+        return rubric;
+    }
     <[PathBuf; 1]>::try_from(files(argument, RUBRICS, notes))
         .map_or_else(|_| argument.to_owned(), |[file]| file)
+}
+
+/// The rubric in the folder of an assignment. The output folder of a grading has a copy of one too.
+fn of_assignment(folder: &Path) -> Option<PathBuf> {
+    let rubric = folder.join(grade::assignment::RUBRIC);
+    (rubric.is_file() && !folder.join(grade::journal::JOURNAL).exists()).then_some(rubric)
 }
 
 /// Tells the user if a built-in file stands in for `path`.

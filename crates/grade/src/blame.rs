@@ -15,6 +15,8 @@
 //! | the harness failed, was killed, or took too long; a node of the instructor's failed | undecided |
 //! | a fault did not take effect, or the run has not seen all that it must | undecided |
 //!
+//! In simulated time the machine's load changes nothing, and a second run would be the same, so none is repeated for these reasons.
+//!
 //! Only failures caused by the machine are rerun. If a submission could force a rerun, by not responding or by exiting, it
 //! could choose which of its runs count.
 //!
@@ -104,12 +106,14 @@ struct OwnFailure {
 
 /// Judges attempt `number` of a unit of `item`. `alone`: nothing else was running.
 pub fn judge(item: &RubricItem, attempt: &RunOutcome, number: u32, alone: bool) -> Judgement {
-    let overload = attempt.machine.overload.as_deref().filter(|_| !(alone && is_own_load(attempt)));
+    let is_real = attempt.results.as_ref().is_none_or(|results| !results.simulated);
+    let overload =
+        attempt.machine.overload.as_deref().filter(|_| is_real && !(alone && is_own_load(attempt)));
     let suspension = attempt.results.as_ref().and_then(|results| verdict::suspension(results.suspended_ms));
     let overload = suspension.as_deref().or(overload);
     // A thread that mostly sleeps still wakes up in time then, but a node that computes a lot falls behind.
-    let crowded =
-        (attempt.machine.saturated && !alone).then_some("it shared fully used CPUs with other runs");
+    let crowded = (is_real && attempt.machine.saturated && !alone)
+        .then_some("it shared fully used CPUs with other runs");
     let last = number >= ATTEMPTS;
     let blame = |harness: bool| match overload {
         Some(_) => Blame::Machine,
@@ -159,7 +163,10 @@ pub fn judge(item: &RubricItem, attempt: &RunOutcome, number: u32, alone: bool) 
     let failed = checks.iter().any(|check| check.mark == Mark::Failed);
     let open = |check: &&CheckMark| check.mark == Mark::Undecided && !stays_open(&check.check, results);
     let undecided = checks.iter().any(|check| open(&check));
-    let doubt = own.as_ref().filter(|own| own.doubtful && !alone).map(|own| own.what.clone());
+    let doubt = own
+        .as_ref()
+        .filter(|own| own.doubtful && !alone && (is_real || attempt.machine.out_of_memory))
+        .map(|own| own.what.clone());
     let is_timeless = |check: &CheckMark| {
         check.found.iter().any(|finding| finding.checks.contains(&check.check))
             && proves_on_any_machine(&check.check, results)
@@ -169,7 +176,7 @@ pub fn judge(item: &RubricItem, attempt: &RunOutcome, number: u32, alone: bool) 
     let crowded = crowded.filter(|_| may_be_slowness && own.as_ref().is_none_or(|own| !own.stopped));
     let again = overload.filter(|_| failed || undecided).or(crowded).map(str::to_owned).or(doubt);
     let idle = evidence::open(&results.evidence).find(|(because, _)| *because == Because::Fault && !failed);
-    let again = again.or(idle.map(|(_, why)| why.to_owned()));
+    let again = again.or(idle.filter(|_| is_real).map(|(_, why)| why.to_owned()));
     if let Some(overload) = overload {
         for check in checks.iter_mut().filter(|check| check.mark == Mark::Failed) {
             if !is_timeless(check) {

@@ -22,8 +22,8 @@ use super::record::{Blame, ClassPart, JournalLine, Mark, UnitId, UnitRecord};
 use super::rubric::Credit;
 use super::run_unit::{self, RunEnd, RunOutcome, Unit};
 use super::schedule::{Agenda, Need, Task};
-use super::score::{ClassScore, is_lost, score};
-use super::supersede;
+use super::score::{ClassScore, is_lost, runs, score};
+use super::{decisions, own_lines, supersede};
 use cluster::sandbox;
 use output::{OwnFiles, disk, file};
 use runner::{self, Capacity, Jobs};
@@ -54,6 +54,8 @@ pub enum GradeError {
         /// The requested part.
         here: String,
     },
+    #[error("{0}")]
+    Decisions(String),
     /// The rubric's command does not work on this machine for any submission.
     #[error("the rubric's `submission.node` cannot be run here: {0}")]
     Node(String),
@@ -95,10 +97,24 @@ impl ClassProgress {
         let Some(item) = grading.item(unit) else { return Need::NoRun };
         let is_lost =
             !self.known.units.contains_key(unit) && is_lost(item, &unit.submission, &self.known.units);
+        let has_lost = |name: &str| {
+            grading.rubric.items.iter().any(|item| {
+                runs(item, name, &self.known.units).flat_map(|run| &run.checks).any(|check| {
+                    check.mark == Mark::Failed
+                        && item.checks.iter().any(|it| it.check == check.check && it.points > 0.0)
+                })
+            })
+        };
         match self.ready.get(&unit.submission) {
             _ if is_lost => Need::NoRun,
+            _ if grading.unchanged.is_some_and(|name| has_lost(name) || has_lost(&unit.submission)) => {
+                Need::NoRun
+            }
             None => Need::Preparation,
             Some(None) => Need::NoRun,
+            Some(Some(_)) if grading.unchanged.is_some_and(|name| name != unit.submission) => {
+                Need::EarlierRuns
+            }
             Some(Some(_)) if item.credit == Credit::AllOrNothing => Need::EarlierRepeats,
             Some(Some(_)) => Need::Nothing,
         }
@@ -122,7 +138,10 @@ pub fn grade(grading: &Grading<'_>) -> Result<Option<ClassScore>, GradeError> {
     let fingerprints = Fingerprints::of(grading.rubric);
     let names: Vec<String> = grading.submissions.iter().map(|submission| submission.name.clone()).collect();
     let mut files = names::reserve(grading.out, &names, grading.rubric_text)?;
+    let decisions = decisions::read(grading.out, grading.rubric, &grading.part.submissions)
+        .map_err(GradeError::Decisions)?;
     let (journal, known) = begin(grading, &fingerprints, &mut files)?;
+    let known = KnownResults { decisions, ..known };
     let state = Mutex::new(ClassProgress {
         journal,
         files,
@@ -153,7 +172,11 @@ pub fn grade(grading: &Grading<'_>) -> Result<Option<ClassScore>, GradeError> {
     };
     (grading.tell)(&Event::Counted(all.len() - open.len(), all.len()));
     for attempt in 1..=ATTEMPTS {
-        work(grading, &state, &fingerprints, Agenda::new(open), attempt);
+        // A simulation keeps a CPU busy, which would disturb the runs in real time.
+        let (simulated, real) = open.into_iter().partition(|unit| grading.simulates(unit));
+        for (units, are_simulated) in [(simulated, true), (real, false)] {
+            work(grading, &state, &fingerprints, (Agenda::new(units), are_simulated), attempt);
+        }
         open = std::mem::take(&mut state.lock().again);
         open.sort();
     }
@@ -286,11 +309,12 @@ fn work(
     grading: &Grading<'_>,
     state: &Mutex<ClassProgress>,
     fingerprints: &Fingerprints,
-    agenda: Agenda,
+    (agenda, are_simulated): (Agenda, bool),
     attempt: u32,
 ) {
     let most = if attempt == 1 { grading.jobs } else { 1 };
     let capacity = Capacity { most, by_load: grading.by_load.then_some(grading.host), are_alike: false };
+    let capacity = capacity.simulated_if(are_simulated && attempt == 1);
     runner::run(&mut Round { grading, state, agenda }, capacity, grading.stop, |task| match task {
         Task::Prepare(name) => prepare_submission(grading, state, name)
             .map(|made| drop(state.lock().ready.insert(name.clone(), made))),
@@ -356,7 +380,7 @@ fn run_pending(
     let ready = state.lock().ready.get(name).cloned().flatten();
     let (Some(ready), Some(item)) = (ready, grading.item(id)) else { return Ok(()) };
     let (rubric, watch) = (&ready.own(grading.rubric), grading.host);
-    let unit = Unit {
+    let mut unit = Unit {
         rubric,
         item,
         repeat: id.repeat,
@@ -364,16 +388,23 @@ fn run_pending(
         isolation: grading.isolation,
         hidden: &grading.hidden(),
         own_network: grading.own_network,
+        is_simulated: grading.simulates(id),
     };
     let above = grading.out.join(names::above_runs(name, item.visible));
     let folder = above.join("runs").join(run_unit::folder_name(id));
     (grading.tell)(&Event::Began(id, attempts));
-    let attempt = with_room(grading.stop, || {
-        run_unit::run(&unit, grading.harness, &folder, watch, grading.stop).map_err(|source| GradeError::Io {
-            what: format!("cannot run {}", grading.harness.display()),
-            source,
+    let run = |unit: &Unit<'_>| {
+        with_room(grading.stop, || {
+            run_unit::run(unit, grading.harness, &folder, watch, grading.stop).map_err(|source| {
+                GradeError::Io { what: format!("cannot run {}", grading.harness.display()), source }
+            })
         })
-    })?;
+    };
+    let mut attempt = run(&unit)?;
+    if unit.is_simulated && attempt.end != RunEnd::Interrupted && attempt.is_void() {
+        unit.is_simulated = false;
+        attempt = run(&unit)?;
+    }
     if attempt.end == RunEnd::Interrupted {
         return Ok(());
     }
@@ -388,7 +419,8 @@ fn run_pending(
     let is_alone = attempts > 1 || grading.jobs == 1;
     let mut judgement = blame::judge(item, &attempt, attempts, is_alone);
     state.lock().proofs.remove(id).unwrap_or_default().add_to(&mut judgement);
-    let Judgement { checks, unscored, blame, why, log, again, proofs } = judgement;
+    let Judgement { checks, unscored, blame, why, mut log, again, proofs } = judgement;
+    let own_lines = own_lines::of_run(&left, &ready.dir, &checks, &mut log);
     let failures = attempt.results.as_ref().map_or(&[][..], |results| &results.failures);
     let hit_limit = failures.iter().any(|failure| failure.limit.is_some());
     let record = UnitRecord {
@@ -404,6 +436,8 @@ fn run_pending(
         blame,
         why,
         log,
+        own_lines,
+        simulated: unit.is_simulated,
         folder: relative(&left, &above),
         rerun: unit.rerun(hit_limit).map_err(|problems| {
             let titles: Vec<&str> = problems.list.iter().map(|problem| problem.title.as_str()).collect();

@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 use super::journal;
 use super::prepare::BuildIsolation;
 use super::record::{ClassPart, Superseded, UnitId, UnitRecord};
-use super::rubric::{Rubric, RubricItem};
+use super::rubric::{Rubric, RubricItem, Time};
 use super::submission::Submission;
 use runner::Stop;
 use runner::host::HostWatch;
@@ -26,6 +26,9 @@ pub struct Grading<'a> {
     pub by_load: bool,
     /// Whether each run gets a network of its own.
     pub own_network: bool,
+    /// If the submissions are mutants: the name of the unchanged solution. Each is then graded only until it has lost a point, and
+    /// none once that one has.
+    pub unchanged: Option<&'a str>,
     /// Isolation of builds, and folders that are hidden from builds and nodes: other submissions and their results.
     pub build_isolation: BuildIsolation<'a>,
     /// Isolation of nodes, as for `harness run --isolation`.
@@ -42,6 +45,11 @@ pub struct Grading<'a> {
 impl Grading<'_> {
     pub(super) fn item(&self, unit: &UnitId) -> Option<&RubricItem> {
         self.rubric.items.iter().find(|item| item.name == unit.item)
+    }
+
+    /// Whether a unit is tried in simulated time. The simulator needs namespaces.
+    pub(super) fn simulates(&self, unit: &UnitId) -> bool {
+        self.own_network && self.item(unit).is_some_and(|item| item.time == Time::Simulated)
     }
 
     /// Everything that is hidden from builds and nodes. Other parts of the class may be graded at the same time, so their

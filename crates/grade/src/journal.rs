@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 use std::io;
 use std::path::{Path, PathBuf};
 
-use super::record::{ClassPart, JournalLine, Prepared, UnitId, UnitRecord};
+use super::record::{ClassPart, Decision, JournalLine, Prepared, UnitId, UnitRecord};
 use output::journal::{self, Entry};
 
 /// The journal's name in the output folder.
@@ -36,6 +36,7 @@ pub struct KnownResults {
     pub prepared: BTreeMap<String, Prepared>,
     /// The units that have been run.
     pub units: BTreeMap<UnitId, UnitRecord>,
+    pub decisions: Vec<Decision>,
 }
 
 impl KnownResults {

@@ -5,11 +5,13 @@
 //! tables for the class) is computed only from the rubric and these records. A class that was interrupted and
 //! resumed, or distributed over machines and merged, therefore yields identical files.
 
+pub mod assignment;
 pub mod blame;
 pub mod build;
 mod child;
 pub mod class;
 pub mod compose;
+pub mod decisions;
 pub mod discover;
 mod fingerprint;
 mod grading;
@@ -17,7 +19,9 @@ mod intake;
 pub mod journal;
 mod layout;
 pub mod merge;
+pub mod mutants;
 pub mod outputs;
+mod own_lines;
 pub mod parse;
 pub mod plan;
 mod platform;

@@ -3,7 +3,7 @@
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use super::rubric::{ComposeRules, Rubric, RubricItem, SubmissionRules};
+use super::rubric::{ComposeRules, Rubric, RubricItem, SubmissionRules, Time};
 use clients::client::Protocol;
 use cluster::sandbox::Limits;
 use config::units::show_duration;
@@ -57,7 +57,8 @@ fn decode((source, table): (Source, Table), path: &Path) -> Result<Rubric, Probl
 fn rubric(top: &Section<'_>, path: &Path) -> Option<Rubric> {
     let keys = RubricKeys::read_leniently(top);
     let submission = top.required("submission", "[submission]").and_then(|field| submission(&field));
-    let fallback = keys.as_ref().map_or((1, Duration::MAX), |keys| (keys.repeats, keys.timeout));
+    let fallback =
+        keys.as_ref().map_or((1, Duration::MAX, Time::Real), |keys| (keys.repeats, keys.timeout, keys.time));
     let items = top.required("item", "[[item]]")?.each("tables", |field| {
         Some((field.clone(), item(&ItemKeys::open(field)?, path, fallback, submission.as_ref())?))
     });
@@ -154,12 +155,23 @@ fn compose(section: &Section<'_>, images: Vec<String>) -> Option<Option<ComposeR
 fn item(
     section: &Section<'_>,
     rubric: &Path,
-    fallback: (u32, Duration),
+    fallback: (u32, Duration, Time),
     rules: Option<&SubmissionRules>,
 ) -> Option<RubricItem> {
     let limits = rules.map_or(&[][..], |rules| &rules.limits);
-    let ItemKeys { workload: text, name, about, repeats, timeout, mut set, vars, checks, credit, visible } =
-        ItemKeys::read(section)?;
+    let ItemKeys {
+        workload: text,
+        name,
+        about,
+        repeats,
+        timeout,
+        time,
+        mut set,
+        vars,
+        checks,
+        credit,
+        visible,
+    } = ItemKeys::read(section)?;
     let workload = section.field("workload")?;
     let beside = rubric.parent().unwrap_or(Path::new("."));
     let is_name = built_in::text(&text).is_some() && !beside.join(&text).is_file();
@@ -191,6 +203,14 @@ fn item(
         let label = format!("expected more than the load's {load}, and time to start and to settle");
         return field.refuse(format!("is {shown}: no run could end in that time"), label);
     }
+    let time = time.unwrap_or(fallback.2);
+    let offer = parsed.offer().with(&checks::offer::IMAGES, is_composed);
+    if let Some(why) = offer.refusal(&[checks::Capability::Simulator]).filter(|_| time == Time::Simulated) {
+        return workload.refuse(
+            format!("is to run in simulated time, which {why}"),
+            "expected time = \"real\" in this item",
+        );
+    }
     let known: Vec<&str> = parsed.checks.iter().map(|check| check.0.as_str()).collect();
     for check in &checks {
         if !known.contains(&check.check.as_str()) {
@@ -213,6 +233,7 @@ fn item(
         workload,
         repeats: repeats.unwrap_or(fallback.0),
         timeout,
+        time,
         protocol: protocol.filter(|file| file.is_file()),
         proto_files: loaded.map(|protocol| protocol.proto_files()).unwrap_or_default(),
         checker_files: programs_of(&parsed).flat_map(own_files).chain(included_files(&parsed)).collect(),

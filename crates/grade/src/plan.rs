@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use super::fingerprint::{self, Fingerprint};
 use super::record::{Prepared, UnitRecord};
-use super::rubric::{Rubric, RubricItem, SubmissionRules};
+use super::rubric::{Rubric, RubricItem, SubmissionRules, Time};
 
 /// Another version may judge differently, and a class must be graded by one.
 pub const VERSION: &str = env!("CARGO_PKG_VERSION");
@@ -53,6 +53,7 @@ fn of_item(rubric: &Rubric, item: &RubricItem, version: &str) -> String {
             .map(|file| fingerprint::file(file).unwrap_or_default()),
     );
     parts.extend(rubric.submission.limits.iter().map(|limit| format!("limit {limit}")));
+    parts.extend((item.time == Time::Simulated).then(|| "simulated".to_owned()));
     parts.extend(item.set.iter().map(|set| format!("set {set}")));
     parts.extend(item.vars.iter().map(|var| format!("var {var}")));
     parts.extend(item.checks.iter().map(|check| format!("check {}", check.check)));

@@ -3,6 +3,7 @@
 //! | platform | an entry of the download |
 //! |---|---|
 //! | Canvas | `leeann_LATE_1001_5001_node-1.py`: name, user's id, file's id, and the file's name, numbered if it was used before |
+//! | Canvas, anonymous | `LATE_anon_x7Kp2_5001_node.py` |
 //! | Moodle | `Ann Lee_301_assignsubmission_file_`: a folder, or the prefix of a file |
 //! | Blackboard | `Lab 2_alee_attempt_2026-01-31-23-59-00_node.py`, and a receipt that ends in `-00.txt` |
 //! | Gradescope | `submission_1234`: a folder, whose authors are in `submission_metadata.yml` |
@@ -24,9 +25,15 @@ fn pattern(text: &str) -> Regex {
     Regex::new(text).expect("a valid pattern")
 }
 
-static CANVAS: LazyLock<Regex> =
-    LazyLock::new(|| pattern(r"^(.+?)_(?:(?i:late)_)?(\d+)_(?:([1-9]\d{2,18})_(.+)|((?:text|link)\.html))$"));
-static CANVAS_NUMBER: LazyLock<Regex> = LazyLock::new(|| pattern(r"^(.+)-\d{1,2}(\.[^.]+)?$"));
+static CANVAS: LazyLock<Regex> = LazyLock::new(|| {
+    pattern(
+        r"^(?:(?:LATE_)?(anon_[[:alnum:]]{5})|(.+?)_(?:(?i:late)_)?(\d+))_(?:([1-9]\d{2,18})_(.+)|((?:text|link)\.html))$",
+    )
+});
+/// Canvas numbers the first few repeated uploads of a name, and gives the later ones a UUID.
+static CANVAS_NUMBER: LazyLock<Regex> = LazyLock::new(|| {
+    pattern(r"^(.+?)-(?:\d{1,2}|[[:xdigit:]]{8}(?:-[[:xdigit:]]{4}){3}-[[:xdigit:]]{12})(\.[^.]+)?$")
+});
 static MOODLE: LazyLock<Regex> = LazyLock::new(|| pattern(r"^(.+?)_+assignsubmission_([a-z]+)_?(.*)$"));
 static BLACKBOARD: LazyLock<Regex> =
     LazyLock::new(|| pattern(r"^(.+?)_attempt_(\d{4}(?:-\d\d){5})(?:_(.+)|\.txt)$"));
@@ -119,9 +126,10 @@ fn canvas(entries: &mut Vec<PathBuf>) -> Vec<Submission> {
     let students = take(entries, |path| {
         let name = name_of(path);
         let parts = CANVAS.captures(&name).filter(|_| !path.is_dir())?;
-        let id: u64 = parts.get(3).and_then(|id| id.as_str().parse().ok()).unwrap_or_default();
-        let own = parts.get(4).or(parts.get(5))?.as_str();
-        Some((format!("{}_{}", &parts[1], &parts[2]), (id, upload(path, own))))
+        let id: u64 = parts.get(4).and_then(|id| id.as_str().parse().ok()).unwrap_or_default();
+        let own = parts.get(5).or(parts.get(6))?.as_str();
+        let student = Vec::from_iter((1..=3).filter_map(|part| Some(parts.get(part)?.as_str())));
+        Some((student.join("_"), (id, upload(path, own))))
     });
     // A course's own scheme, as in `cs101_2026_1001_ann.zip`, looks like one student who uploaded every archive.
     let archives = students.values().flatten().filter(|(_, file)| unpack::is_archive(&file.path));

@@ -119,6 +119,11 @@ pub struct UnitRecord {
     /// The last lines of a node's log, if the submission could not be run.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub log: Vec<String>,
+    /// The submission's own lines that a trace in a log names, each with its place.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub own_lines: Vec<String>,
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub simulated: bool,
     /// The run's folder, relative to the submission's folder in `submissions` or `hidden`.
     #[serde(default)]
     pub folder: String,
@@ -204,6 +209,20 @@ pub struct ClassPart {
     pub of: usize,
     /// All submissions of the class, including those of other parts.
     pub submissions: Vec<String>,
+}
+
+/// Points that a person gives. They are in [a file of their own](crate::decisions), and not in the journal.
+#[derive(Clone, Debug, PartialEq)]
+pub struct Decision {
+    pub submission: String,
+    /// The item and its check; `None`: the points are added to the total.
+    pub check: Option<(String, String)>,
+    pub points: f64,
+    pub note: String,
+}
+
+impl Decision {
+    pub const HEADINGS: [&str; 5] = ["submission", "item", "check", "points", "note"];
 }
 
 /// One line of the journal.

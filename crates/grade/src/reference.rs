@@ -96,7 +96,7 @@ mod tests {
             let checks =
                 [Some(10.0), second].map(|points| CheckScore { of: 10.0, points, ..CheckScore::default() });
             let items = vec![ItemScore { checks: checks.into(), ..ItemScore::default() }];
-            let scored = SubmissionScore { name: String::new(), refused: None, items };
+            let scored = SubmissionScore { items, ..SubmissionScore::default() };
             let reference = Reference { name: String::new(), dir: None, node: None, points };
             assert_eq!(outcome(&reference, &scored), expected, "{second:?} {reference:?}");
         }

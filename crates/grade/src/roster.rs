@@ -9,7 +9,7 @@ use unicode_normalization::UnicodeNormalization as _;
 use super::score::{ClassScore, show};
 use config::{decode_text, list};
 
-mod sheet;
+pub(crate) mod sheet;
 mod students;
 
 use sheet::{Row, Sheet, columns, is_number, key};
@@ -50,7 +50,7 @@ fn folded(heading: &str) -> String {
 }
 
 /// Points with either decimal mark. `1,000` may be one or a thousand, so it is no number.
-fn points(text: &str) -> Option<f64> {
+pub(crate) fn points(text: &str) -> Option<f64> {
     let (whole, fraction) =
         text.trim_start_matches('-').split_once(['.', ',']).unwrap_or((text.trim_start_matches('-'), "0"));
     (is_number(whole) && is_number(fraction) && fraction.len() != 3)

@@ -85,6 +85,7 @@ pub struct RubricItem {
     pub repeats: u32,
     /// Time limit of a run.
     pub timeout: Duration,
+    pub time: Time,
     /// Whether its nodes use ports fixed by the workload, so that two runs cannot be concurrent.
     pub fixed_ports: bool,
     /// Those of the submission's `programs` for which the workload has a variable.
@@ -129,6 +130,16 @@ pub enum Credit {
     AllOrNothing,
 }
 
+/// The time in which an item runs.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum Time {
+    #[default]
+    Real,
+    /// Its result does not depend on the machine's load. A run that cannot be simulated takes place in real time.
+    Simulated,
+}
+
+histories::named!(Time { Real = "real", Simulated = "simulated" });
 histories::named!(Credit { Share = "share", AllOrNothing = "all-or-nothing" });
 
 impl Rubric {
@@ -151,6 +162,11 @@ impl Rubric {
 }
 
 impl RubricItem {
+    /// Its workload, and the files that this names.
+    pub fn files(&self) -> impl Iterator<Item = &PathBuf> {
+        [&self.workload].into_iter().chain(&self.protocol).chain(&self.checker_files).chain(&self.proto_files)
+    }
+
     /// The total number of points of its checks.
     pub fn points(&self) -> f64 {
         self.checks.iter().map(|check| check.points).sum()

@@ -22,6 +22,8 @@ use workload::{OWN_FILE, title};
 
 /// Maximum length of the harness's error output that is kept, in characters.
 const WORDS: usize = 2_000;
+/// When simulated runs begin. Programs draw on the clock, so the seed alone would not decide a run.
+const DATE: &str = "2027-01-15T08:00:00Z";
 
 #[derive(Clone, Copy, Debug)]
 pub struct Unit<'a> {
@@ -37,6 +39,7 @@ pub struct Unit<'a> {
     pub hidden: &'a [PathBuf],
     /// Whether the run has its own network, so that all ports are free.
     pub own_network: bool,
+    pub is_simulated: bool,
 }
 
 impl Unit<'_> {
@@ -51,7 +54,8 @@ impl Unit<'_> {
     fn arguments(&self, keep: impl Fn(&str) -> bool) -> Vec<String> {
         let mut overrides = layout::overrides(&self.rubric.submission, self.item);
         overrides.sets.retain(|set| keep(set));
-        [overrides.flags(), vec!["--seed".to_owned(), self.seed().to_string()]].concat()
+        let time = Vec::from_iter(self.is_simulated.then(|| "--simulate".to_owned()));
+        [overrides.flags(), vec!["--seed".to_owned(), self.seed().to_string()], time].concat()
     }
 
     /// Shell commands that repeat the run in the folder of a student's program. They name no file of this machine, and
@@ -127,6 +131,16 @@ pub struct RunOutcome {
     pub took: Duration,
 }
 
+impl RunOutcome {
+    /// Whether it has ended for a reason of the harness before anything was judged, as a simulation does that cannot go on.
+    pub fn is_void(&self) -> bool {
+        let is_void = |results: &Results| {
+            results.checks.is_empty() && results.failures.iter().any(|it| it.node.is_none())
+        };
+        self.end == RunEnd::TimedOut || self.results.as_ref().is_none_or(is_void)
+    }
+}
+
 /// Runs the unit, with results in `folder`, where an earlier attempt is set aside; `stop` tells whether to interrupt it.
 ///
 /// # Errors
@@ -147,10 +161,6 @@ pub fn run(
             sets.push(format!("{table}.env.{name}={}", toml::Value::from(secrets::conceal(name, value))));
         }
     }
-    if !item.set.iter().any(|set| set.starts_with("settle.at-most")) {
-        // The run must end before its time limit, as there is no verdict otherwise.
-        sets.push(format!("settle.at-most={}s", item.timeout.as_secs() / 3));
-    }
     let words = unit
         .arguments(|_| true)
         .into_iter()
@@ -163,7 +173,9 @@ pub fn run(
     let period = watch.begin();
     let answer = request.perform(stop, |command| {
         super::child::clean_environment(command);
-        if unit.own_network {
+        if unit.is_simulated {
+            command.env("HARNESS_DATE", DATE);
+        } else if unit.own_network {
             own_network::enter(command);
         }
     });
@@ -238,6 +250,7 @@ mod tests {
             isolation: "full",
             hidden: &[],
             own_network: false,
+            is_simulated: false,
         };
         let flags = |item| format!("--node 'python3 ./node.py' --seed {}", unit(item).seed());
         let copy = "--set cluster.copy=\"$PWD\"";

@@ -18,6 +18,8 @@ pub enum Need {
     Preparation,
     /// An earlier repeat may make it unnecessary.
     EarlierRepeats,
+    /// Any earlier run of its submission may.
+    EarlierRuns,
     /// It can start.
     Nothing,
     /// It cannot change the points: the submission is refused, or the item is lost.
@@ -45,7 +47,10 @@ impl Agenda {
     /// The first task that can start beside those that are `running`.
     pub fn next(&mut self, running: &[&Task], need: impl Fn(&UnitId) -> Need) -> Option<Task> {
         for (at, unit) in self.0.iter().enumerate() {
-            let is_repeat = |task: &&Task| matches!(task, Task::Run(other) if other.submission == unit.submission && other.item == unit.item);
+            let mut own = running.iter().filter_map(|task| match task {
+                Task::Run(other) if other.submission == unit.submission => Some(other),
+                _ => None,
+            });
             match need(unit) {
                 Need::Preparation => {
                     let task = Task::Prepare(unit.submission.clone());
@@ -53,8 +58,11 @@ impl Agenda {
                         return Some(task);
                     }
                 }
-                Need::EarlierRepeats if running.iter().any(is_repeat) => {}
-                Need::EarlierRepeats | Need::Nothing => return self.0.remove(at).map(Task::Run),
+                Need::EarlierRepeats if own.any(|other| other.item == unit.item) => {}
+                Need::EarlierRuns if own.next().is_some() => {}
+                Need::EarlierRepeats | Need::EarlierRuns | Need::Nothing => {
+                    return self.0.remove(at).map(Task::Run);
+                }
                 Need::NoRun => {}
             }
         }

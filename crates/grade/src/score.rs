@@ -12,7 +12,7 @@
 use std::collections::BTreeMap;
 
 use super::journal::KnownResults;
-use super::record::{Breakdown, Mark, Prepared, UnitId, UnitRecord};
+use super::record::{Breakdown, Decision, Mark, Prepared, UnitId, UnitRecord};
 use super::rubric::{CheckPoints, Credit, Rubric, RubricItem};
 
 #[derive(Clone, Debug, PartialEq)]
@@ -21,13 +21,15 @@ pub struct ClassScore {
     pub submissions: Vec<SubmissionScore>,
 }
 
-#[derive(Clone, Debug, PartialEq)]
+#[derive(Clone, Debug, Default, PartialEq)]
 pub struct SubmissionScore {
     pub name: String,
     /// Why it could not be graded, if so.
     pub refused: Option<String>,
     /// The rubric's items.
     pub items: Vec<ItemScore>,
+    /// Points that were added or taken by hand, each with its note.
+    pub added: Vec<(f64, String)>,
 }
 
 /// The scores of an item of a submission.
@@ -72,6 +74,8 @@ pub struct CheckScore {
     pub unread: bool,
     /// The points; `None`: no repeat was decided yet.
     pub points: Option<f64>,
+    /// The note of the person who has decided the points, if one has.
+    pub by_hand: Option<String>,
 }
 
 impl CheckScore {
@@ -96,7 +100,13 @@ impl CheckScore {
 
     /// Whether it must be reviewed.
     pub fn needs_review(&self) -> bool {
-        self.points.is_none() || self.undecided > 0 || self.missing > 0 || self.unread
+        self.by_hand.is_none()
+            && (self.points.is_none() || self.undecided > 0 || self.missing > 0 || self.unread)
+    }
+
+    /// Whether it has lost points, or would have if it had any.
+    pub fn is_failed(&self) -> bool {
+        if self.by_hand.is_some() { self.points < Some(round(self.of)) } else { self.failed > 0 }
     }
 }
 
@@ -122,6 +132,7 @@ impl SubmissionScore {
             items: self.items.iter().filter(|item| item.visible == visible).cloned().collect(),
             name: self.name.clone(),
             refused: self.refused.clone(),
+            added: if visible { self.added.clone() } else { Vec::new() },
         })
     }
 
@@ -132,7 +143,18 @@ impl SubmissionScore {
             .iter()
             .map(ItemScore::points)
             .fold((0.0, 0.0), |sum, item| (sum.0 + item.0, sum.1 + item.1));
-        (round(points), round(of))
+        let added: f64 = self.added.iter().map(|(points, _)| points).sum();
+        (round((points + added).max(0.0)), round(of))
+    }
+
+    pub fn has_all_points(&self) -> bool {
+        let (points, of) = self.points();
+        points >= of
+    }
+
+    /// Whether it has failed a check that is worth something.
+    pub fn has_failed(&self) -> bool {
+        self.items.iter().flat_map(|item| &item.checks).any(|check| check.is_failed() && check.of > 0.0)
     }
 
     /// Whether it must be reviewed.
@@ -173,9 +195,22 @@ pub fn score(rubric: &Rubric, submissions: &[String], known: &KnownResults) -> C
         let prepared = known.prepared.get(&name);
         let refused = prepared.and_then(|prepared| prepared.refused.clone());
         let items = rubric.items.iter().map(|item| of_item(item, &name, prepared, &known.units)).collect();
-        SubmissionScore { name, refused, items }
+        let mut scored = SubmissionScore { name, refused, items, added: Vec::new() };
+        known.decisions.iter().for_each(|decision| decide(&mut scored, decision));
+        scored
     };
     ClassScore { submissions: names.into_iter().map(scored).collect() }
+}
+
+fn decide(scored: &mut SubmissionScore, Decision { submission, check, points, note }: &Decision) {
+    if scored.name != *submission {
+        return;
+    }
+    let Some((item, check)) = check else { return scored.added.push((*points, note.clone())) };
+    let checks = scored.items.iter_mut().filter(|it| it.name == *item).flat_map(|it| &mut it.checks);
+    for check in checks.filter(|it| it.check == *check) {
+        (check.points, check.by_hand) = (Some(*points), Some(note.clone()));
+    }
 }
 
 fn of_item(

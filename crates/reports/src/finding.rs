@@ -125,8 +125,14 @@ impl Finding {
 
     /// The command that tells more about the kind, if there is more.
     pub fn explain(&self) -> Option<String> {
-        let is_own = self.is_own || self.checks.first().is_some_and(|check| checks::own::is_own(check));
-        built_in(&self.kind, is_own).map(|_| format!("harness explain {}", self.kind))
+        self.in_manual().map(|_| format!("harness explain {}", self.kind))
+    }
+
+    pub(crate) fn in_manual(&self) -> Option<&'static Kind> {
+        built_in(
+            &self.kind,
+            self.is_own || self.checks.first().is_some_and(|check| checks::own::is_own(check)),
+        )
     }
 
     fn has_kind(&self, kind: &str) -> bool {
@@ -143,13 +149,23 @@ fn built_in(kind: &str, is_own: bool) -> Option<&'static Kind> {
 ///
 /// A finding repeats another if it has that one's kind, or a kind that came with that one. The example is the first in `found`
 /// that has a cause, and its place comes first.
-pub fn distinct<Place>(mut found: Vec<(Finding, Place)>) -> Vec<(Finding, Vec<Place>)> {
+pub fn distinct<Place>(found: Vec<(Finding, Place)>) -> Vec<(Finding, Vec<Place>)> {
+    distinct_by(found, |_, _| true)
+}
+
+/// The same, where findings must also be alike in a further way.
+pub fn distinct_by<Place>(
+    mut found: Vec<(Finding, Place)>,
+    are_alike: impl Fn(&Finding, &Finding) -> bool,
+) -> Vec<(Finding, Vec<Place>)> {
     found.sort_by_cached_key(|(finding, _)| {
         (problems::rank(&finding.kind), finding.kind.clone(), finding.cause.is_empty())
     });
     let mut out: Vec<(Finding, Vec<Place>)> = Vec::new();
     for (finding, place) in found {
-        let Some((known, places)) = out.iter_mut().find(|(known, _)| known.has_kind(&finding.kind)) else {
+        let Some((known, places)) =
+            out.iter_mut().find(|(known, _)| known.has_kind(&finding.kind) && are_alike(known, &finding))
+        else {
             out.push((finding, vec![place]));
             continue;
         };

@@ -35,6 +35,16 @@ pub fn body(finding: &Finding) -> Doc {
     opening(finding, None) + story(finding) + proof(finding) + also(finding) + advice(finding, "next")
 }
 
+/// The same for a reader who cannot ask `harness explain`.
+pub fn explained(finding: &Finding) -> Doc {
+    opening(finding, None)
+        + story(finding)
+        + proof(finding)
+        + also(finding)
+        + field("hint", paragraph(with_code(&finding.hint)))
+        + field("usual causes", paragraphs(finding.in_manual().map(|kind| with_code(kind.causes))))
+}
+
 /// The forms of a finding, each shorter than the previous one, down to a single line.
 pub(crate) fn forms(finding: &Finding, context: &Context) -> Vec<Doc> {
     let rest = Finding { cause: String::new(), hint: String::new(), ..finding.clone() };

@@ -22,7 +22,7 @@ use config::built_in;
 use grade::class::{self, GradeError, Grading};
 use grade::discover::{self, DiscoverError, Download, Submission};
 use grade::journal::{JOURNAL, Journal, KnownResults};
-use grade::merge;
+use grade::mutants::{self, Mutant};
 use grade::outputs;
 use grade::outputs::names::{GRADEBOOK, RUBRIC, SUBMISSIONS};
 use grade::prepare::BuildIsolation;
@@ -30,6 +30,7 @@ use grade::reference::{self, Outcome};
 use grade::roster::Roster;
 use grade::score::{ClassScore, SubmissionScore, score};
 use grade::{ClassPart, Rubric, parse};
+use grade::{decisions, merge};
 use output::file;
 use reports::document::{Doc, gap, line, paragraphs};
 use reports::progress::ProgressMode;
@@ -41,14 +42,20 @@ use workload::title;
 #[derive(Args, Clone, Debug)]
 pub struct GradeArgs {
     /// The class: a folder, a download from Canvas, Moodle, Blackboard or Gradescope, or a file that lists submissions; with --merge: output folders
-    #[arg(required_unless_present = "references", value_name = "DIR")]
+    #[arg(required_unless_present_any = ["references", "mutate"], value_name = "DIR")]
     pub from: Vec<PathBuf>,
-    /// The rubric: a file, a name from `harness list --all`, or - for standard input
+    /// The rubric: a file, the folder of an assignment, a name from `harness list --all`, or - for standard input
     #[arg(long, value_name = "FILE")]
     pub rubric: PathBuf,
     /// Test the rubric: grade its reference solutions, or those named, and compare their points with those expected
     #[arg(long, value_name = "NAME", num_args = 0.., conflicts_with_all = ["from", "merge", "partition"])]
     pub references: Option<Vec<String>>,
+    /// Test the rubric: grade small changes of this right solution in Python, a file or a folder, and list those that cost nothing
+    #[arg(long, value_name = "SOLUTION", conflicts_with_all = ["from", "merge", "partition", "references", "roster", "format"])]
+    pub mutate: Option<PathBuf>,
+    /// With --mutate: draw this many changes [default: all]
+    #[arg(long, value_name = "N", requires = "mutate", value_parser = clap::value_parser!(u16).range(1..))]
+    pub mutants: Option<u16>,
     /// A gradebook's CSV file, as Canvas, Moodle or Gradescope export it; OUT/gradebook.csv is the same with the points
     #[arg(long, value_name = "FILE", conflicts_with_all = ["references", "partition"])]
     pub roster: Option<PathBuf>,
@@ -119,7 +126,11 @@ pub fn main(args: &GradeArgs) -> Exit {
         eprintln!("note: using the built-in {}", config::list(&built_in, "and"));
     }
     let out = args.out.clone().unwrap_or_else(|| {
-        let kind = if args.references.is_some() { "references" } else { "grade" };
+        let kind = match args {
+            GradeArgs { references: Some(_), .. } => "references",
+            GradeArgs { mutate: Some(_), .. } => "mutants",
+            _ => "grade",
+        };
         PathBuf::from("results").join(format!("{kind}-{}", title::file_name(&rubric.name)))
     });
     // The sentence may contain untrusted file names.
@@ -135,7 +146,11 @@ fn grade_and_show(args: &GradeArgs, rubric: &Rubric, text: Option<&str>, out: &P
         .transpose()
         .map_err(usage)?;
     let had_gradebook = out.join(GRADEBOOK).exists();
-    let done = if args.merge { merge(args, rubric, text, out) } else { grade(args, rubric, text, out) };
+    let count = args.mutants.map(usize::from);
+    let mutants = args.mutate.as_ref().map(|solution| mutants::of(solution, out, count, rubric.seed));
+    let mutants = mutants.transpose().map_err(usage)?.unwrap_or_default();
+    let done =
+        if args.merge { merge(args, rubric, text, out) } else { grade(args, (rubric, text), &mutants, out) };
     if had_gradebook && roster.is_none() && !out.join(GRADEBOOK).exists() {
         eprintln!(
             "note: the points have changed, so {GRADEBOOK} was moved to superseded/; --roster writes a new one"
@@ -148,6 +163,13 @@ fn grade_and_show(args: &GradeArgs, rubric: &Rubric, text: Option<&str>, out: &P
         );
         return Ok(EXIT_INTERRUPTED);
     };
+    if args.mutate.is_some() {
+        let place = line(format!("Each mutant is in {}", out.join(mutants::FOLDER).join("NAME").display()));
+        print_exactly(&(outputs::mutants(&class, &mutants) + place).terminal(&Style::stdout()));
+        let is_right =
+            |scored: &SubmissionScore| scored.name == mutants::UNCHANGED && scored.has_all_points();
+        return Ok(if class.submissions.iter().any(is_right) { EXIT_VALID } else { EXIT_INVALID });
+    }
     let code = show(args, rubric, (&class, &known), out);
     let is_entered =
         roster.map_or(Ok(true), |roster| gradebook::write(&roster, &class, out)).map_err(not_written)?;
@@ -160,7 +182,12 @@ fn not_written(error: io::Error) -> (u8, String) {
     if error.kind() == io::ErrorKind::AlreadyExists { usage(error) } else { broken(error) }
 }
 
-fn grade(args: &GradeArgs, rubric: &Rubric, rubric_text: Option<&str>, out: &Path) -> Done {
+fn grade(
+    args: &GradeArgs,
+    (rubric, rubric_text): (&Rubric, Option<&str>),
+    mutants: &[Mutant],
+    out: &Path,
+) -> Done {
     let began = Instant::now();
     if cfg!(not(target_os = "linux")) {
         return Err(broken(
@@ -173,17 +200,20 @@ fn grade(args: &GradeArgs, rubric: &Rubric, rubric_text: Option<&str>, out: &Pat
     theirs.extend(rubric.items.iter().flat_map(|item| item.checker_files.clone()));
     let protocols = rubric.items.iter().filter_map(|item| item.protocol.clone());
     let own: Vec<PathBuf> = theirs.iter().cloned().chain(protocols).chain([out.to_owned()]).collect();
-    let (mut submissions, download) = match &args.references {
-        Some(names) => (reference::submissions(rubric, names).map_err(usage)?, None),
-        None => of_class(args, rubric, &own, out)?,
+    let (mut submissions, download) = match (&args.references, &args.mutate) {
+        (Some(names), _) => (reference::submissions(rubric, names).map_err(usage)?, None),
+        (_, Some(solution)) => {
+            (mutants::write(solution, mutants, out, rubric.submission.max_size).map_err(not_written)?, None)
+        }
+        (None, None) => of_class(args, rubric, &own, out)?,
     };
-    theirs.extend(args.from.iter().cloned());
+    theirs.extend(args.from.iter().chain(&args.mutate).cloned());
     theirs.extend(rubric.references.iter().filter_map(|reference| reference.dir.clone()));
     if args.from.iter().any(|from| !from.is_dir()) && download.is_none() {
         theirs.extend(submissions.iter().flat_map(|one| &one.uploads).map(|upload| upload.path.clone()));
     }
     let (which, of) = args.partition.unwrap_or((1, 1));
-    let names = submissions.iter().map(|submission| submission.name.clone()).collect();
+    let names: Vec<String> = submissions.iter().map(|submission| submission.name.clone()).collect();
     if let Some((part, of)) = args.partition {
         submissions = submissions
             .into_iter()
@@ -234,11 +264,12 @@ fn grade(args: &GradeArgs, rubric: &Rubric, rubric_text: Option<&str>, out: &Pat
         rubric_text,
         submissions: &submissions,
         fresh: args.fresh,
-        part: ClassPart { which, of, submissions: names },
+        part: ClassPart { which, of, submissions: names.clone() },
         out: &out,
         jobs,
         by_load: args.jobs.is_none(),
         own_network,
+        unchanged: args.mutate.is_some().then_some(mutants::UNCHANGED),
         build_isolation: BuildIsolation { isolation: &isolation, hidden: &hidden, own_network },
         isolation: &args.isolation,
         harness: &harness,
@@ -249,11 +280,15 @@ fn grade(args: &GradeArgs, rubric: &Rubric, rubric_text: Option<&str>, out: &Pat
     let class = class::grade(&grading);
     drop(progress);
     let class = class.map_err(|error| match error {
-        GradeError::Node(_) | GradeError::Reference(..) | GradeError::OtherPart { .. } => usage(error),
+        GradeError::Node(_)
+        | GradeError::Decisions(_)
+        | GradeError::Reference(..)
+        | GradeError::OtherPart { .. } => usage(error),
         GradeError::Output(error) => not_written(error),
         error => broken(error),
     })?;
-    let known = KnownResults::read(&out.join(JOURNAL)).map_err(broken)?;
+    let decisions = decisions::read(&out, rubric, &names).map_err(usage)?;
+    let known = KnownResults { decisions, ..KnownResults::read(&out.join(JOURNAL)).map_err(broken)? };
     if class.is_none() && !interrupt.asked() {
         eprintln!("note: --time-limit has ended the grading; the same command continues from there");
         let names: Vec<String> = submissions.iter().map(|submission| submission.name.clone()).collect();
@@ -337,6 +372,7 @@ fn merge(args: &GradeArgs, rubric: &Rubric, rubric_text: Option<&str>, out: &Pat
         parts.push((part.clone(), KnownResults::read(&part.join(JOURNAL)).map_err(usage)?));
     }
     let (names, known) = merge::merge(rubric, parts).map_err(usage)?;
+    let known = KnownResults { decisions: decisions::read(out, rubric, &names).map_err(usage)?, ..known };
     if out.join(JOURNAL).metadata().is_ok_and(|journal| journal.len() > 0) {
         return Err(usage(format!("{} already contains grades: choose another --out", out.display())));
     }
@@ -358,12 +394,22 @@ fn merge(args: &GradeArgs, rubric: &Rubric, rubric_text: Option<&str>, out: &Pat
 fn show(args: &GradeArgs, rubric: &Rubric, (class, known): (&ClassScore, &KnownResults), out: &Path) -> u8 {
     let text = match (args.format, &class.submissions[..]) {
         (Format::Table, _) => {
+            let is_open =
+                args.references.is_none() && class.submissions.iter().any(SubmissionScore::needs_review);
+            let [review, decided] = [outputs::names::REVIEW, decisions::FILE].map(|name| out.join(name));
+            let review = paragraphs(is_open.then(|| {
+                format!(
+                    "To decide a review, copy its row of {} to {}, fill in the points, and grade again.",
+                    review.display(),
+                    decided.display()
+                )
+            }));
             let table = match args.references {
                 Some(_) => outputs::references(rubric, class),
                 None => outputs::table(rubric, class, known),
             };
             let machine = paragraphs([outputs::machine(known), outputs::missing_isolation(known)]);
-            (table + gap() + machine + written(out)).terminal(&Style::stdout())
+            (table + gap() + review + machine + written(out)).terminal(&Style::stdout())
         }
         (Format::Csv, _) if prints_to_log() => as_log(&outputs::csv(rubric, class)),
         (Format::Csv, _) => outputs::csv(rubric, class),

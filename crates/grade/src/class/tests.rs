@@ -103,6 +103,7 @@ impl Lab {
         let kept = AtomicUsize::new(0);
         let why = Mutex::new(Vec::new());
         let grading = Grading {
+            unchanged: None,
             rubric: &self.rubric,
             rubric_text: Some(RUBRIC),
             fresh: self.fresh,

@@ -108,6 +108,13 @@ fn canvas_files_are_grouped_by_student_under_their_own_names() {
     assert_eq!(described(class.path()), expected);
     let twice = &discover(class.path(), &[]).unwrap()[2];
     assert!(twice.uploads[0].path.ends_with("raybob_13_1000_lab2-1.zip") && twice.assumed.len() == 1);
+    let anonymous = class_of(&[
+        "anon_x7Kp2_5001_node-3f2b8c1e-7a44-4d0e-9b1a-52c6e0d9a7f3.py",
+        "anon_x7Kp2_5002_part_2_100_notes.md",
+        "LATE_anon_04711_5003_node.py",
+    ]);
+    let expected = ["anon_04711: node.py", "anon_x7Kp2: node.py, part_2_100_notes.md"];
+    assert_eq!(described(anonymous.path()), expected);
     let own_scheme = class_of(&["cs101_2026_1001_ann.zip", "cs101_2026_1002_bob.zip"]);
     assert_eq!(names(own_scheme.path()), ["cs101_2026_1001_ann", "cs101_2026_1002_bob"]);
 }

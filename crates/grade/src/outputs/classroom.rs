@@ -4,7 +4,7 @@
 
 use serde_json::{Value as Json, json};
 
-use super::feedback::{describe_result, of_hidden};
+use super::feedback::{BY_HAND, describe_result, of_hidden};
 use crate::score::{CheckScore, SubmissionScore, show};
 use reports::results::json_text;
 
@@ -27,6 +27,9 @@ pub fn render(scored: &SubmissionScore) -> String {
             })
         })
         .collect();
+    tests.extend(scored.added.iter().map(|(points, note)| {
+        json!({"name": BY_HAND, "status": "pass", "score": points, "max_score": 0, "message": note})
+    }));
     if !hidden.items.is_empty() {
         let name = of_hidden(hidden.points().1);
         tests.push(json!({"name": name, "status": "pass", "score": 0, "max_score": 0, "message": ""}));
@@ -42,9 +45,9 @@ pub fn render(scored: &SubmissionScore) -> String {
 }
 
 fn status(check: &CheckScore) -> &'static str {
-    match (check.needs_review(), check.failed) {
+    match (check.needs_review(), check.is_failed()) {
         (true, _) => "error",
-        (false, 0) => "pass",
+        (false, false) => "pass",
         _ => "fail",
     }
 }

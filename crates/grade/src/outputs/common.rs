@@ -86,7 +86,7 @@ mod tests {
                 checks: "abcd".chars().map(check).collect(),
                 ..Default::default()
             };
-            SubmissionScore { name: name.into(), refused: None, items: vec![item] }
+            SubmissionScore { name: name.into(), items: vec![item], ..Default::default() }
         };
         let class =
             ClassScore { submissions: [("ada", "abcd"), ("bob", "c"), ("eve", "")].map(scored).into() };

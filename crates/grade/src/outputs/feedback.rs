@@ -1,4 +1,4 @@
-//! `feedback.md`: the feedback for a student, without hidden items. Each problem is told once, with all the points that it cost.
+//! `feedback.html` and `feedback.md`: the feedback for a student, without hidden items. Each problem is told once, with all the points that it cost.
 
 use std::fmt::Write as _;
 
@@ -7,7 +7,7 @@ use crate::record::{Breakdown, CheckMark, Mark, UnitRecord};
 use crate::rubric::{Rubric, RubricItem};
 use crate::score::{CheckScore, ItemScore, SubmissionScore, runs, show};
 use reports::document::{
-    Doc, Text, code, command, heading, list, literal, painted, paragraph, paragraphs, table, title,
+    Doc, Text, code, command, heading, html, list, literal, painted, paragraph, paragraphs, table, title,
 };
 use reports::finding::{self, Finding};
 use reports::finding_text;
@@ -17,11 +17,44 @@ use reports::style::Paint;
 /// The result of a check that found a violation, and that its item does not list.
 pub(super) const UNSCORED: &str = "found a violation, which costs no points";
 
-pub fn render(rubric: &Rubric, scored: &SubmissionScore, known: &KnownResults) -> String {
-    document(rubric, scored, known).markdown()
+pub(super) const BY_HAND: &str = "Points by hand";
+
+/// Whether the reader has other files.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Form {
+    BesideRuns,
+    Alone,
 }
 
-fn document(rubric: &Rubric, scored: &SubmissionScore, known: &KnownResults) -> Doc {
+pub fn render(rubric: &Rubric, scored: &SubmissionScore, known: &KnownResults) -> String {
+    document(rubric, scored, known, Form::BesideRuns).markdown()
+}
+
+/// One file that can be sent to the student.
+pub fn page(rubric: &Rubric, scored: &SubmissionScore, known: &KnownResults) -> String {
+    let body = format!("<main>\n{}</main>\n", document(rubric, scored, known, Form::Alone).html());
+    html::page(&format!("{}: {}", rubric.name, scored.name), "'none'", "", &body)
+}
+
+/// What a person has decided, with the reasons.
+pub(super) fn by_hand(scored: &SubmissionScore) -> Vec<String> {
+    let noted = |what: String, note: &str| if note.is_empty() { what } else { format!("{what} ({note})") };
+    let decided = scored.items.iter().flat_map(|item| {
+        item.checks.iter().filter_map(|check| {
+            let (points, note) = check.points.zip(check.by_hand.as_deref())?;
+            Some(noted(
+                format!("{} of {} for {} in {}", show(points), show(check.of), check.check, item.name),
+                note,
+            ))
+        })
+    });
+    let added = scored.added.iter().map(|(points, note)| {
+        noted(format!("{} {}", show(points.abs()), if *points < 0.0 { "taken away" } else { "added" }), note)
+    });
+    decided.chain(added).collect()
+}
+
+fn document(rubric: &Rubric, scored: &SubmissionScore, known: &KnownResults, form: Form) -> Doc {
     let [visible, hidden] = scored.by_visibility();
     let (shown, (points, of)) = (Vec::from_iter(&visible.items), visible.points());
     let open = shown.iter().flat_map(|item| &item.checks).filter(|check| check.points.is_none());
@@ -35,6 +68,7 @@ fn document(rubric: &Rubric, scored: &SubmissionScore, known: &KnownResults) -> 
         + paragraph(
             painted(Paint::Strong, format!("{} of {} points{scope}.", show(points), show(of))) + open + more,
         );
+    out += introduced(&format!("{BY_HAND}:"), list(by_hand(&visible)));
     let prepared = known.prepared.get(&scored.name);
     out += introduced("What was assumed about your files:", list(prepared.iter().flat_map(|it| &it.assumed)));
     if let Some(why) = &scored.refused {
@@ -59,10 +93,10 @@ fn document(rubric: &Rubric, scored: &SubmissionScore, known: &KnownResults) -> 
     let sections = sections(&losses);
     let mut counted: Vec<&Loss> = Vec::new();
     for (number, section) in (1..).zip(&sections) {
-        out += of_section(number, section, &counted);
+        out += of_section(number, section, &counted, form);
         counted.extend(&section.losses);
     }
-    out + unscored(rubric, &scored.name, known, &sections)
+    out + unscored(rubric, &scored.name, known, &sections, form)
 }
 
 /// `body` after a sentence, unless it is empty.
@@ -76,7 +110,7 @@ pub(super) fn of_hidden(points: f64) -> String {
 }
 
 /// The sections for violations that cost no points, unless they are among those `told`.
-fn unscored(rubric: &Rubric, submission: &str, known: &KnownResults, told: &[Section]) -> Doc {
+fn unscored(rubric: &Rubric, submission: &str, known: &KnownResults, told: &[Section], form: Form) -> Doc {
     let mut found = Vec::new();
     for item in rubric.items.iter().filter(|item| item.visible) {
         for unit in runs(item, submission, &known.units) {
@@ -94,13 +128,16 @@ fn unscored(rubric: &Rubric, submission: &str, known: &KnownResults, told: &[Sec
         };
         out += heading(format!("{number}. {}", finding.heading()))
             + paragraph(painted(Paint::Strong, "This cost no points.") + " " + reason)
-            + of_run(item, unit, finding_text::body(&finding));
+            + of_run(item, unit, explained(&finding, form), form);
     }
     out
 }
 
 /// Such as `failed 1 of 3 runs (6–79% at 95% confidence)`.
 pub(super) fn describe_result(check: &CheckScore) -> String {
+    if check.by_hand.is_some() {
+        return "decided by hand".to_owned();
+    }
     let decided = check.passed + check.failed;
     let failure = match histories::sorted(&check.breakdowns)[..] {
         [only] if check.breakdowns.len() == check.not_run as usize => only.words(),
@@ -176,6 +213,9 @@ fn losses<'a>(
                 let Some(check) = score.checks.iter().find(|check| check.check == mark.check) else {
                     continue;
                 };
+                if check.by_hand.is_some() && (mark.mark == Mark::Undecided || !check.is_failed()) {
+                    continue;
+                }
                 let lost = check.of - check.points.unwrap_or_default();
                 out.push(Loss {
                     item,
@@ -201,7 +241,8 @@ fn sections<'a>(losses: &'a [Loss<'a>]) -> Vec<Section<'a>> {
     }
     let found =
         losses.iter().flat_map(|loss| loss.findings().iter().map(move |finding| (finding.clone(), loss)));
-    let distinct = finding::distinct(found.collect()).into_iter();
+    // Two mistakes often show as one kind. Each workload's hint names the rule that it tests.
+    let distinct = finding::distinct_by(found.collect(), |one, other| one.hint == other.hint).into_iter();
     sections.extend(distinct.map(|(finding, losses)| Section { finding: Some(finding), losses }));
     sections
         .sort_by_key(|section| (section.losses[0].mark.mark == Mark::Undecided, section.finding.is_some()));
@@ -209,7 +250,7 @@ fn sections<'a>(losses: &'a [Loss<'a>]) -> Vec<Section<'a>> {
 }
 
 /// `counted`: the losses of the sections before it.
-fn of_section(number: usize, Section { finding, losses }: &Section, counted: &[&Loss]) -> Doc {
+fn of_section(number: usize, Section { finding, losses }: &Section, counted: &[&Loss], form: Form) -> Doc {
     let Loss { item, unit, mark, .. } = losses[0];
     let failure = format!("Your program {}", mark.breakdown.map_or("could not be tested", Breakdown::words));
     let title = match finding {
@@ -218,24 +259,32 @@ fn of_section(number: usize, Section { finding, losses }: &Section, counted: &[&
         None if mark.not_run => &failure,
         None => "Some checks failed",
     };
-    let body = finding.as_ref().map(finding_text::body).unwrap_or_else(|| {
+    let body = finding.as_ref().map(|finding| explained(finding, form)).unwrap_or_else(|| {
         let undecided = "These checks earn nothing until somebody has looked at them.";
         paragraph(capital(mark.why.trim_end_matches('.')) + ".")
             + paragraphs((mark.mark == Mark::Undecided).then_some(undecided))
             + introduced("The last lines of the node's log:", code(&unit.log.join("\n")))
     });
-    heading(format!("{number}. {title}")) + paragraph(cost(losses, counted)) + of_run(item, unit, body)
+    let body = body + introduced("Your lines in the trace of that error:", code(&unit.own_lines.join("\n")));
+    heading(format!("{number}. {title}")) + paragraph(cost(losses, counted)) + of_run(item, unit, body, form)
+}
+
+fn explained(finding: &Finding, form: Form) -> Doc {
+    match form {
+        Form::BesideRuns => finding_text::body(finding),
+        Form::Alone => finding_text::explained(finding),
+    }
 }
 
 /// Puts `body` between the name of its run and the ways to see that run.
-fn of_run(item: &RubricItem, unit: &UnitRecord, body: Doc) -> Doc {
+fn of_run(item: &RubricItem, unit: &UnitRecord, body: Doc, form: Form) -> Doc {
     let files = Text::from("The files of that run are in ") + literal(&unit.folder) + ".";
     paragraph(format!(
         "What follows is from run {} of the test {}. {}",
         unit.unit.repeat, item.name, item.about
     )) + body
         + command("To see it yourself, paste this into a shell in the folder of your program", &unit.rerun)
-        + paragraphs((!unit.folder.is_empty()).then_some(files))
+        + paragraphs((form == Form::BesideRuns && !unit.folder.is_empty()).then_some(files))
 }
 
 /// `**This cost 30 points:** convergence and lww in outage; lww in delay.` Points that several problems lost together count for

@@ -25,7 +25,7 @@ pub fn render(rubric: &Rubric, scored: &SubmissionScore, known: &KnownResults) -
                 "number": format!("{}.{}", at + 1, place + 1),
                 "score": check.points.unwrap_or_default(),
                 "max_score": check.of,
-                "status": if check.failed == 0 && !check.needs_review() { "passed" } else { "failed" },
+                "status": if !check.is_failed() && !check.needs_review() { "passed" } else { "failed" },
                 "output": clean(&describe_result(check)),
                 "output_format": "text",
                 "tags": [item.name],

@@ -37,14 +37,19 @@ pub fn render(rubric: &Rubric, class: &ClassScore) -> String {
 
 fn of_submission(scored: &SubmissionScore) -> Json {
     let (points, of) = scored.points();
-    json!({
+    let mut whole = json!({
         "submission": scored.name,
         "points": points,
         "of": of,
         "needs_review": scored.needs_review(),
         "refused": scored.refused,
         "items": scored.items.iter().map(of_item).collect::<Vec<_>>(),
-    })
+    });
+    if !scored.added.is_empty() {
+        whole["added"] =
+            scored.added.iter().map(|(points, note)| json!({"points": points, "note": note})).collect();
+    }
+    whole
 }
 
 fn of_item(item: &ItemScore) -> Json {
@@ -65,7 +70,7 @@ fn of_item(item: &ItemScore) -> Json {
 fn of_check(check: &CheckScore) -> Json {
     let share = check.failed_share();
     let rounded = |value: f64| (value * 1e4).round() / 1e4;
-    json!({
+    let mut whole = json!({
         "check": check.check,
         "points": check.points,
         "of": check.of,
@@ -77,5 +82,9 @@ fn of_check(check: &CheckScore) -> Json {
         "skipped": check.skipped,
         "failed_share": share.map(|(share, _, _)| rounded(share)),
         "failed_share_95": share.map(|(_, low, high)| [rounded(low), rounded(high)]),
-    })
+    });
+    if let Some(note) = &check.by_hand {
+        whole["by_hand"] = json!(note);
+    }
+    whole
 }

@@ -34,8 +34,8 @@ fn suite(rubric: &Rubric, scored: &SubmissionScore) -> Suite {
 }
 
 fn outcome(scored: &SubmissionScore, check: &CheckScore) -> Outcome {
-    match (check.needs_review(), check.failed) {
-        (false, 0) => Outcome::Passed,
+    match (check.needs_review(), check.is_failed()) {
+        (false, false) => Outcome::Passed,
         (true, _) => Outcome::Error(check.check.clone(), describe_result(check)),
         (false, _) => {
             let message = scored.refused.clone().unwrap_or_else(|| describe_result(check));

@@ -6,7 +6,7 @@ use super::csv::line;
 use crate::journal::KnownResults;
 use crate::record::UnitRecord;
 
-const HEADER: [&str; 9] = [
+const HEADER: [&str; 10] = [
     "submission",
     "item",
     "repeat",
@@ -16,6 +16,7 @@ const HEADER: [&str; 9] = [
     "longest_wait_ms",
     "least_memory_mib",
     "kept_from_nodes",
+    "time",
 ];
 
 /// One row per run, for its last attempt: number of attempts, duration, share of CPU time in use, longest
@@ -32,6 +33,7 @@ pub fn render(known: &KnownResults) -> String {
             unit.host.late_ms.to_string(),
             (unit.host.available >> 20).to_string(),
             unit.isolation.clone(),
+            if unit.simulated { "simulated" } else { "real" }.to_owned(),
         ])
     });
     line(&HEADER.map(str::to_owned)) + &rows.collect::<String>()
@@ -58,13 +60,17 @@ pub fn summary(known: &KnownResults) -> String {
         [] => String::new(),
         kept => format!(" Nodes were isolated from your {}.", checks::list(kept)),
     };
+    let simulated = match units.iter().filter(|unit| unit.simulated).count() {
+        0 => String::new(),
+        count => format!(", {count} of them in simulated time"),
+    };
     let again = match repeated {
         0 => String::new(),
         1 => "; 1 was repeated".to_owned(),
         count => format!("; {count} were repeated"),
     };
     format!(
-        "{}{again}; the machine was busy {:.0}% of the time, and a thread that could run waited up to {late} ms.{isolated}",
+        "{}{simulated}{again}; the machine was busy {:.0}% of the time, and a thread that could run waited up to {late} ms.{isolated}",
         checks::counted(units.len(), "run"),
         busy * 100.0,
     )

@@ -3,7 +3,7 @@
 //! The outputs about the class as a whole (`grades.csv`, `grades.json`, `index.html`, `junit.xml`,
 //! `classroom/`) are identical for two gradings with the same marks, however the work was distributed: they
 //! contain no times, no load of the machine (see `machine.csv`) and no folder names with a date. The feedback
-//! for students (`submissions/NAME/feedback.md`, `gradescope/`) describes what one particular run found.
+//! for students (`submissions/NAME/feedback.*`, `gradescope/`) describes what one particular run found.
 
 mod classroom;
 mod common;
@@ -13,6 +13,7 @@ mod gradescope;
 mod json;
 mod junit;
 mod machine;
+mod mutants;
 pub mod names;
 mod page;
 mod references;
@@ -26,6 +27,7 @@ pub use csv::render as csv;
 pub use gradescope::render as gradescope;
 pub use json::render as json;
 pub use machine::{missing_isolation, summary as machine};
+pub use mutants::document as mutants;
 pub use names::folder_of;
 pub use references::document as references;
 pub use table::document as table;
@@ -51,6 +53,7 @@ pub fn write_all(
         json(rubric, &class),
         junit::render(rubric, &class),
         machine::render(known),
+        csv::review(&class),
         page::render(rubric, &class, known),
     ];
     if std::fs::read(out.root().join(names::OF_CLASS[0])).is_ok_and(|old| old != texts[0].as_bytes()) {
@@ -68,6 +71,7 @@ pub fn write_one(
     out: &mut OwnFiles,
 ) -> io::Result<()> {
     let texts = [
+        feedback::page(rubric, scored, known),
         feedback::render(rubric, scored, known),
         gradescope(rubric, scored, known),
         classroom::render(scored),

@@ -15,10 +15,11 @@ use workload::title;
 pub const RUBRIC: &str = "rubric.toml";
 pub const GRADES: &str = "grades.json";
 pub const PAGE: &str = "index.html";
+pub const REVIEW: &str = "review.csv";
 /// The roster with the points.
 pub const GRADEBOOK: &str = "gradebook.csv";
 /// The files about the class as a whole.
-pub const OF_CLASS: [&str; 5] = ["grades.csv", GRADES, "junit.xml", "machine.csv", PAGE];
+pub const OF_CLASS: [&str; 6] = ["grades.csv", GRADES, "junit.xml", "machine.csv", REVIEW, PAGE];
 /// The folder that has one for each submission.
 pub const SUBMISSIONS: &str = "submissions";
 
@@ -30,10 +31,11 @@ pub fn folder_of(out: &Path, submission: &str) -> PathBuf {
     out.join(SUBMISSIONS).join(submission)
 }
 
-/// A submission's feedback, and its results for Gradescope and for GitHub Classroom.
-pub fn files_of(submission: &str) -> [PathBuf; 3] {
+/// A submission's feedback as a page and as text, and its results for Gradescope and for GitHub Classroom.
+pub fn files_of(submission: &str) -> [PathBuf; 4] {
     let json = |folder: &str| Path::new(folder).join(format!("{submission}.json"));
-    [folder_of(Path::new(""), submission).join("feedback.md"), json("gradescope"), json("classroom")]
+    let own = |file: &str| folder_of(Path::new(""), submission).join(file);
+    [own("feedback.html"), own("feedback.md"), json("gradescope"), json("classroom")]
 }
 
 /// The folder that has the folder `runs` with a submission's runs of an item. Students may be given their own, so it has no hidden ones.

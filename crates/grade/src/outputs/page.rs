@@ -25,6 +25,12 @@ const SCRIPT: &str = "for (const head of document.querySelectorAll('#class th'))
 const STYLE: &str =
     "th button { all: unset; cursor: pointer; } th button:focus-visible { outline: 2px solid var(--ok); }
 td span:has(> a) { white-space: nowrap; margin-right: .3rem; font-size: .85rem; font-weight: 400; }
+body { max-width: 100rem; }
+@media (min-width: 64rem) {
+  #class table { width: 100%; table-layout: fixed; font-size: .8rem; }
+  #class :is(th, td) { padding: .3rem .25rem; white-space: normal; overflow-wrap: anywhere; }
+  #class th:first-child { width: 9rem; }
+}
 ";
 
 /// The complete page.

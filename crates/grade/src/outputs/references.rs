@@ -33,14 +33,19 @@ pub fn document(rubric: &Rubric, class: &ClassScore) -> Doc {
 }
 
 /// `10 in outage (lww); 5 in delay (crashes)`
-fn lost(scored: &SubmissionScore) -> String {
+pub(super) fn lost(scored: &SubmissionScore) -> String {
     if let Some(why) = &scored.refused {
         return why.clone();
     }
     let each = scored.items.iter().filter_map(|item| {
         let (points, of) = item.points();
         let mut reasons = failed(item);
-        reasons.extend(item.checks.iter().any(|check| check.needs_review()).then_some("not decided"));
+        reasons.extend(
+            item.checks
+                .iter()
+                .any(|check| check.undecided > 0 || check.needs_review() && !scored.has_failed())
+                .then_some("not decided"),
+        );
         (!reasons.is_empty())
             .then(|| format!("{} in {} ({})", show(of - points), item.name, reasons.join(", ")))
     });

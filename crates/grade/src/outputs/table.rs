@@ -5,7 +5,7 @@ use std::path::Path;
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 
 use super::common::{Common, NOT_RUN, failures};
-use super::feedback::{UNSCORED, describe_result, word};
+use super::feedback::{BY_HAND, UNSCORED, by_hand, describe_result, word};
 use crate::journal::KnownResults;
 use crate::record::{Mark, UnitId, UnitRecord};
 use crate::rubric::{Rubric, RubricItem};
@@ -28,7 +28,7 @@ pub(super) fn grades(rubric: &Rubric, class: &ClassScore, known: &KnownResults) 
         let (points, of) = scored.points();
         let review = if scored.needs_review() { " ?" } else { "" };
         let points = Text::from(format!("{} of {}{review}", show(points), show(of)));
-        let name = link_to(&format!("submissions/{}/feedback.md", scored.name), &scored.name);
+        let name = link_to(&format!("submissions/{}/feedback.html", scored.name), &scored.name);
         let items = scored.items.iter().zip(&rubric.items);
         let items = items.map(|(item, asked)| result(item) + runs(&scored.name, asked, known));
         Vec::from_iter(
@@ -116,7 +116,7 @@ pub(super) fn most_failed(class: &ClassScore) -> Doc {
 
 /// What has cost points in an item: checks, and failures of the program itself.
 pub(super) fn failed(item: &ItemScore) -> Vec<&str> {
-    let found = item.checks.iter().filter(|check| check.found_something());
+    let found = item.checks.iter().filter(|check| check.found_something() && check.is_failed());
     let mut failed: Vec<&str> = found.map(|check| check.check.as_str()).collect();
     failed.extend(own_failures(item));
     failed
@@ -130,9 +130,10 @@ fn own_failures(item: &ItemScore) -> Vec<&'static str> {
 
 /// The violations that cost no points, and what needs a review.
 pub(super) fn remarks(class: &ClassScore) -> Doc {
-    let (mut unscored, mut review) = (Vec::new(), Vec::new());
+    let (mut unscored, mut review, mut decided) = (Vec::new(), Vec::new(), Vec::new());
     for scored in &class.submissions {
         let line = |text: &str| format!("{}: {text}", scored.name);
+        decided.extend(by_hand(scored).iter().map(|what| line(what)));
         if let Some(why) = &scored.refused {
             review.extend(scored.needs_review().then(|| line(why)));
             continue;
@@ -150,5 +151,6 @@ pub(super) fn remarks(class: &ClassScore) -> Doc {
         unscored.extend((!violated.is_empty()).then(|| line(&violated.join(", "))));
     }
     list(unscored).under("! violations that cost no points; the feedback has them")
+        + list(decided).under(BY_HAND)
         + list(review).under("? somebody has to look")
 }

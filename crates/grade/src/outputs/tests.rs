@@ -177,9 +177,9 @@ fn the_state_of_the_machine_is_reported() {
     insta::assert_snapshot!(super::machine::summary(&known), @"10 runs; 1 was repeated; the machine was busy 50% of the time, and a thread that could run waited up to 9 ms. Nodes were isolated from your files and processes.");
     let csv = super::machine::render(&known);
     insta::assert_snapshot!(csv.replace('\r', "").lines().take(3).collect::<Vec<_>>().join("\n"), @r#"
-    submission,item,repeat,attempts,seconds,busy_percent,longest_wait_ms,least_memory_mib,kept_from_nodes
-    "'=cmd|'<script>]]>""",outage,1,2,2.3,25,0,0,files signals
-    "'=cmd|'<script>]]>""",outage,2,1,2.3,75,1,0,files signals
+    submission,item,repeat,attempts,seconds,busy_percent,longest_wait_ms,least_memory_mib,kept_from_nodes,time
+    "'=cmd|'<script>]]>""",outage,1,2,2.3,25,0,0,files signals,real
+    "'=cmd|'<script>]]>""",outage,2,1,2.3,75,1,0,files signals,real
     "#);
 }
 

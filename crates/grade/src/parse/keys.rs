@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use serde_json::{Value as Json, json};
 
-use crate::rubric::{CheckPoints, Credit, DIR};
+use crate::rubric::{CheckPoints, Credit, DIR, Time};
 use config::types::{Type, by_hand, duration, number, one_of, scalar, size, text, truth, whole};
 use config::units::{DAY, SECOND};
 use config::{Field, Keys, Node, Val, document_schema, keys};
@@ -26,6 +26,8 @@ keys! {
         "repeats" repeats: u32 = repeats().or(1);
         /// how long a run may take, unless its item says otherwise
         "timeout" timeout: Duration = time_limit().or("5m");
+        /// whether items run in real or in simulated time, unless they say otherwise
+        "time" time: Time = one_of(&Time::ALL).or(Time::Real);
         /// what is asked of a submission, and how it starts
         "submission" = SubmissionKeys::table().required("[submission]");
         /// a workload and its points
@@ -83,6 +85,8 @@ keys! {
         "repeats" repeats: Option<u32> = repeats();
         /// how long a run may take
         "timeout" timeout: Option<Duration> = time_limit();
+        /// real for an item about data races or speed, which simulated time does not test
+        "time" time: Option<Time> = one_of(&Time::ALL);
         /// settings that override the workload's
         "set" set: Vec<String> = Type::new(|| json!({ "type": "object" }), assignments).or_empty();
         /// variables that override the workload's

@@ -3,36 +3,36 @@
 use unicode_normalization::UnicodeNormalization as _;
 
 #[derive(Clone, Debug, Default)]
-pub(super) struct Cell {
+pub(crate) struct Cell {
     /// Without quotes, and without spaces at its ends.
     pub text: String,
     raw: String,
 }
 
 #[derive(Clone, Debug)]
-pub(super) struct Row {
+pub(crate) struct Row {
     /// The number of its first line.
     pub line: usize,
     pub cells: Vec<Cell>,
 }
 
 #[derive(Clone, Debug)]
-pub(super) struct Sheet {
+pub(crate) struct Sheet {
     pub separator: char,
     pub rows: Vec<Row>,
 }
 
 /// What remains of a name when case, spaces and punctuation are ignored. macOS spells accents in the names of files as separate marks.
-pub(super) fn key(text: &str) -> String {
+pub(crate) fn key(text: &str) -> String {
     let counts = |c: &char| !(c.is_whitespace() || c.is_ascii_punctuation() || *c == '’');
     text.nfkd().filter(counts).flat_map(char::to_lowercase).collect()
 }
 
-pub(super) fn is_number(text: &str) -> bool {
+pub(crate) fn is_number(text: &str) -> bool {
     !text.is_empty() && text.bytes().all(|byte| byte.is_ascii_digit())
 }
 
-pub(super) fn columns<'h>(header: &'h Row, headings: &'h [&str]) -> impl Iterator<Item = usize> + 'h {
+pub(crate) fn columns<'h>(header: &'h Row, headings: &'h [&str]) -> impl Iterator<Item = usize> + 'h {
     header.texts().enumerate().filter(|(_, text)| headings.contains(&key(text).as_str())).map(|(at, _)| at)
 }
 

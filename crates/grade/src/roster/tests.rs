@@ -10,6 +10,7 @@ fn filled(roster: &str, submissions: &[&str]) -> Gradebook {
             ..CheckScore::default()
         }];
         SubmissionScore {
+            added: Vec::new(),
             name: (*name).to_owned(),
             refused: None,
             items: vec![ItemScore { checks, ..ItemScore::default() }],

@@ -125,14 +125,19 @@ fn those_of_the_lab_have_patience_with_real_nodes() {
             let workload = Workload::load(&path, &overrides).unwrap();
             let name = &workload.name;
             assert_eq!(workload.cluster.durability, Durability::Memory, "{name}");
-            assert!(matches!(workload.client.max_in_flight, Some(1 | 2)), "{name}");
+            // Requests that overlap come one by one, and pile up only at a node that is slow to answer.
+            assert!(
+                workload.requests_overlap || matches!(workload.client.max_in_flight, Some(1 | 2)),
+                "{name}"
+            );
             assert_eq!(workload.cluster.port, Some(8000), "{name}");
             assert!(workload.settle.within >= Duration::from_secs(15), "{name}");
             for fault in &workload.faults {
                 let lasting = fault.until.unwrap_or(workload.load.duration) - fault.at;
                 let least = match fault.f {
                     "kill" | "pause" if !is_of_one_rule(name) => 8,
-                    "partition" => 20,
+                    // That one keeps two peers different, and does not test how long they retry.
+                    "partition" if name != "lab2-rule6-refill" => 20,
                     _ => 0,
                 };
                 assert!(lasting >= Duration::from_secs(least), "{name}, seed {seed}: {}", fault.label);

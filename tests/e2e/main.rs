@@ -9,6 +9,7 @@ mod all_languages;
 mod archive;
 mod as_root;
 mod assertions;
+mod assignments;
 mod at;
 mod attacks;
 mod browser;

@@ -48,6 +48,7 @@ cases! {
     can_be_followed {
         by_a_student => follow("first-lab.md"),
         by_an_instructor => follow("grade-a-class.md"),
+        by_an_author => follow("own-assignment.md"),
         by_an_engineer => follow("own-system.md"),
     }
 }

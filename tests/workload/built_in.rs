@@ -41,8 +41,8 @@ fn names_work_in_an_empty_folder() {
     let validated = |words| validated(folder.path(), words);
     assert_eq!(validated("outage"), (vec!["workloads/outage.toml".to_owned()], String::new()));
     assert_eq!(validated("lab2/outage").0, ["workloads/lab2/outage.toml"]);
-    assert_eq!(validated("lab2").0.len(), 15);
-    assert_eq!(validated("quorum/lab").0.len(), 19);
+    assert_eq!(validated("lab2").0.len(), 16);
+    assert_eq!(validated("quorum/lab").0.len(), 23);
     assert_eq!(validated("quorum/exercise1").0.len(), 1);
     assert_eq!(validated("rubrics").0.len(), built_in::within("rubrics/").count());
     assert_eq!(
@@ -60,7 +60,7 @@ fn a_missing_path_below_workloads_falls_back_and_says_so() {
     assert_eq!(files, ["workloads/outage.toml"]);
     assert_eq!(note, "note: there is no file workloads/outage.toml here; using the built-in outage\n");
     for (path, count) in
-        [("./workloads/lab2/delay.toml", 1), ("workloads/lab2/*.toml", 15), ("workloads/lab2/", 15)]
+        [("./workloads/lab2/delay.toml", 1), ("workloads/lab2/*.toml", 16), ("workloads/lab2/", 16)]
     {
         let (files, note) = validated(folder.path(), path);
         assert!(files.len() == count && note.contains("using the built-in lab2"), "{path}: {files:?} {note}");
@@ -101,7 +101,7 @@ fn a_rubric_or_protocol_of_the_same_name_does_not_hide_workloads() {
     let folder = tempfile::tempdir().unwrap();
     for other in ["rubrics/lab2", "protocols/lab2"] {
         fs::write(folder.path().join("lab2.toml"), built_in::text(other).unwrap()).unwrap();
-        assert_eq!(validated(folder.path(), "lab2").0.len(), 15, "{other}");
+        assert_eq!(validated(folder.path(), "lab2").0.len(), 16, "{other}");
     }
 }
 
@@ -154,8 +154,9 @@ fn the_list_has_every_name() {
 fn init_writes_workloads_for_the_starter_and_overwrites_nothing() {
     let pages = regex::Regex::new(r"docs/[\w/-]+\.md").unwrap();
     for (system, set, count) in [
-        ("lab2", "lab2", 15),
-        ("quorum", "quorum/lab", 19),
+        ("lab2", "lab2", 16),
+        ("lab2-course", "lab2", 6),
+        ("quorum", "quorum/lab", 23),
         ("broadcast", "broadcast/lab", 7),
         ("pubsub", "pubsub/lab", 9),
     ] {

@@ -277,7 +277,7 @@ fn every_guide_has_a_test() {
     let guides: Vec<_> = guides.filter_map(|line| line.rsplit_once('(')?.1.strip_suffix(')')).collect();
     assert!(!guides.is_empty(), "{summary}");
     // Their commands need the reader's hosts, images or programs. `src/cli/tests.rs` parses them, and the tests of each feature run their like.
-    let elsewhere = "client-programs grpc compose ssh-hosts running-cluster groups-and-upgrades director own-checkers assertions";
+    let elsewhere = "client-programs grpc compose ssh-hosts running-cluster groups-and-upgrades director own-checkers assertions assignments";
     for guide in
         guides.iter().filter(|it| !elsewhere.split(' ').any(|name| **it == format!("guides/{name}.md")))
     {

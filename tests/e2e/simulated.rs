@@ -280,7 +280,7 @@ fn a_hunt_ends_with_a_run_that_fails_every_time() {
 #[test]
 fn what_cannot_be_simulated_or_replayed_is_refused() {
     let lab = outage().lab();
-    for flag in ["--isolation=auto", "--set=cluster.host-network=true", "--hosts=A=one,B=two,C=three"] {
+    for flag in ["--set=cluster.host-network=true", "--hosts=A=one,B=two,C=three"] {
         let ended = lab.start(&["--simulate", flag]).wait();
         assert!(ended.expect_code(2).stderr.contains("--simulate does not work with"), "{ended:?}");
     }

@@ -107,7 +107,12 @@ pub fn checks(checks: &[&CheckRow], problems: &[Problem]) -> Doc {
     };
     let header = cells!["check", "mode", "verdict", "what it judged", detail("promised")];
     let whole = table(header, checks.iter().map(row));
-    let forms = [whole.clone(), whole.with_brief_cells(), paragraph(verdicts(checks))];
+    let forms = [
+        whole.clone(),
+        whole.with_brief_cells(),
+        paragraph(verdicts(checks)),
+        brief(3, verdicts(checks), ""),
+    ];
     choice(3, forms.map(|form| form.under(detail("Checks"))))
 }
 

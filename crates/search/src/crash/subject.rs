@@ -13,7 +13,7 @@ use loads::Replica;
 use workload::Workload;
 
 /// Checks of what a node does while the load runs, of which a recovery says nothing.
-const OF_THE_LOAD: [&str; 4] = ["availability", "leader", "elections", "service"];
+const OF_THE_LOAD: [&str; 5] = ["availability", "leader", "elections", "known-leader", "service"];
 
 /// Checks that miss an acknowledged write. Others may not: to lose the last transaction is serializable.
 const OF_DURABILITY: [&str; 2] = ["durability", "replication"];

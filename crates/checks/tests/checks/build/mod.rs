@@ -21,6 +21,7 @@ pub fn of_stores() -> impl Iterator<Item = &'static Check> {
         "always-served",
         "local-writes",
         "elections",
+        "known-leader",
         "monotonic-copies",
         "replies",
         "goals",

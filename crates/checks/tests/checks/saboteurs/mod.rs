@@ -75,6 +75,7 @@ const NEVER_DECIDED: &[&str] = &[
     "assertions",
     "local-writes",
     "elections",
+    "known-leader",
     "majority-writes",
 ];
 

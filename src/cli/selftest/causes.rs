@@ -11,7 +11,7 @@ const CAUSES: &[(&str, &str, &[&str])] = &[
     ),
     ("lww", "no-receive-rule", &["did not advance its clock for that write"]),
     ("lww", "no-tick", &["clocks never advance"]),
-    ("lww", "racy-tick", &["the second read the clock before the first had advanced it"]),
+    ("lww", "racy-tick", &["at the same time, and its clock did not advance between them"]),
     ("lww", "fire-and-forget", &["No message with … ever came to", "during \"partition"]),
     ("lww", "no-catch-up", &["was down when"]),
     ("lww", "forgets-on-crash", &["not after it was restarted", "and never showed that write"]),

@@ -76,17 +76,23 @@ pub fn why_versions_equal(facts: &Facts, one: WriteId, other: WriteId) -> Cause 
         .or(|| clock_never_advances(facts, first.node))
         .or(|| clock_went_back(facts, second))
         .or(|| goes_back(facts, second))
-        .or(|| Cause::when(same_life && first.acked_ns() < second.op.invoked_ns, || {
-            let [one, other] = [first.op, second.op].map(written);
-            format!("{} did not advance between {one} and {other}.", clock_name(facts, second))
-        }).shows(Mistake::ClockStuck))
-        .or(|| Cause::when(same_life && !repeats(facts, second), || {
-            format!(
-                "{node} took {} and {} at the same time: the second read the clock before the first had advanced it.",
-                written(first.op),
-                written(second.op)
-            )
-        }).shows(Mistake::ClockStuck))
+        .or(|| {
+            Cause::when(same_life && first.acked_ns() < second.op.invoked_ns, || {
+                let [one, other] = [first.op, second.op].map(written);
+                format!("{} did not advance between {one} and {other}.", clock_name(facts, second))
+            })
+            .shows(Mistake::ClockStuck)
+        })
+        .or(|| {
+            Cause::when(same_life && !repeats(facts, second), || {
+                format!(
+                    "{node} took {} and {} at the same time, and its clock did not advance between them.",
+                    written(first.op),
+                    written(second.op)
+                )
+            })
+            .shows(Mistake::ClockStuck)
+        })
 }
 
 /// If the version names another origin than the node that took the write.

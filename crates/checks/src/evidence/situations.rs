@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use super::{Because, Entry};
 use crate::Run;
+use crate::facts::reach::answers::leads;
 use histories::history::{History, Name, Op};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -72,8 +73,4 @@ fn stale_leader<'h>(run: &'h Run) -> Option<[&'h Op; 2]> {
         let (own, (term, successor)) = ((*terms.get(&write.node?)?)?, newest?);
         (own < term).then_some([successor, write])
     })
-}
-
-fn leads(op: &Op) -> bool {
-    op.claim().is_some_and(|claim| claim.leads())
 }

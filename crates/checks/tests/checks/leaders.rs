@@ -340,19 +340,40 @@ fn elections_are_valid_only_if_a_follower_was_cut_off() {
 
 #[test]
 fn a_follower_that_can_talk_to_the_leader_must_come_to_name_it() {
-    let judged = |from_ms: u64, cut_ms: u64| {
+    let judged = |name: &str, from_ms: u64, cut_ms: u64| {
         let mut build =
             quorum("disk", 2, 2).elect_within(2_000).cut(&["A→C", "B→C", "C→A", "C→B"], cut_ms, 19_000);
         build = build.statuses([("leader", 1), ("follower", 1), ("follower", 1)], [100, 5_000]);
         for (ms, event) in &mut build.events {
             if *ms >= from_ms || !event.contains(r#""node":"C""#) {
-                *event = event.replace(r#""term":1"#, r#""term":1,"leader":"A""#);
+                *event = event.replace(r#""term":1"#, &format!(r#""term":1,"leader":{name}"#));
             }
         }
         let build = build.does(1, "A", Said::write("k", 1, "1", TERM_1), [200, 210]);
         (build.judge("known-leader").verdict, build.kinds("known-leader").len())
     };
-    assert_eq!(judged(1_500, 18_000), (Verdict::Valid, 0));
-    assert_eq!(judged(9_000, 18_000), (Verdict::Invalid, 1));
-    assert_eq!(judged(9_000, 50), (Verdict::Valid, 0));
+    assert_eq!(judged(r#""A""#, 1_500, 18_000), (Verdict::Valid, 0));
+    assert_eq!(judged(r#""A""#, 9_000, 18_000), (Verdict::Invalid, 1));
+    assert_eq!(judged(r#""A""#, 9_000, 50), (Verdict::Valid, 0));
+    for name in ["null", r#""http://127.0.0.1:8000""#] {
+        assert_eq!(judged(name, 1_500, 18_000), (Verdict::Unknown, 0));
+    }
+}
+
+#[test]
+fn a_majority_that_no_fault_touches_must_keep_its_leader() {
+    let kinds = |last_election_ms: u64| {
+        let mut build = quorum("disk", 2, 2).elect_within(2_000);
+        for ms in (100..8_000).step_by(1_000) {
+            let term = 1 + ms.min(last_election_ms) / 1_000;
+            build =
+                build.statuses([("leader", term), ("follower", term), ("follower", term)], [ms, ms + 1_000]);
+        }
+        for (_, event) in &mut build.events {
+            *event = event.replace(r#""term":"#, r#""leader":"A","term":"#);
+        }
+        build.does(1, "A", Said::write("k", 1, "1", TERM_1), [200, 210]).kinds("known-leader")
+    };
+    assert!(kinds(3_000).is_empty());
+    assert_eq!(kinds(7_000), ["leader-restless"]);
 }

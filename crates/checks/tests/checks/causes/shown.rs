@@ -36,7 +36,7 @@ fn a_clock_that_gives_one_timestamp_twice() {
     assert_eq!(told(200), "A's clock did not advance between k1=1 and k2=2.");
     assert_eq!(
         told(105),
-        "A took k1=1 and k2=2 at the same time: the second read the clock before the first had advanced it."
+        "A took k1=1 and k2=2 at the same time, and its clock did not advance between them."
     );
 }
 

@@ -11,10 +11,11 @@ use super::{Bug, Config};
 use crate::tiers::{Size, in_both_tiers, soak};
 
 /// The checks that apply to a quorum store. `lww` and the other session guarantees need clocks, which it does not have.
-const CHECKS: [&str; 10] = [
+const CHECKS: [&str; 11] = [
     "quorum",
     "leader",
     "elections",
+    "known-leader",
     "monotonic-copies",
     "convergence",
     "durability",

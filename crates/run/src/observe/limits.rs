@@ -19,6 +19,8 @@ use histories::history::nemesis::Event;
 use reports::results::Failure;
 
 const POLL: Duration = Duration::from_millis(50);
+/// In a simulation a check takes no time, and at the usual pace they would cost more CPU than the nodes.
+const SIMULATED_POLL: Duration = Duration::from_secs(1);
 /// File scans may take at most 1 / this of the time.
 const SHARE: u32 = 20;
 /// The same for process checks. To find a node's processes takes milliseconds on a busy machine, and each run of a grading does it.
@@ -45,7 +47,7 @@ impl Drop for LimitWatch {
 
 impl LimitWatch {
     /// Starts the thread; `None` if there are no limits.
-    pub fn start(shared: &Arc<RunContext>) -> io::Result<Option<Self>> {
+    pub fn start(shared: &Arc<RunContext>, is_simulated: bool) -> io::Result<Option<Self>> {
         let processes = || shared.plan.nodes.iter().map(|node| &node.process);
         let is_watched = |limits: Limits| limits.memory.or(limits.processes).or(limits.disk).is_some();
         if !processes().any(|process| is_watched(process.confinement.limits)) {
@@ -56,9 +58,10 @@ impl LimitWatch {
         let nodes =
             processes().map(|process| (process.id.clone(), usage(process.confinement.limits))).collect();
         let (shared, done, strikes) = (Arc::clone(shared), Arc::clone(&over), Arc::clone(&struck));
+        let poll = if is_simulated { SIMULATED_POLL } else { POLL };
         let thread = std::thread::Builder::new()
             .name("limits".into())
-            .spawn(move || watch(&shared, nodes, &done, &strikes))?;
+            .spawn(move || watch(&shared, nodes, poll, &done, &strikes))?;
         Ok(Some(LimitWatch { over, struck, thread: Some(thread) }))
     }
 
@@ -92,6 +95,7 @@ struct NodeUsage {
 fn watch(
     shared: &RunContext,
     mut nodes: BTreeMap<String, NodeUsage>,
+    poll: Duration,
     done: &AtomicBool,
     struck: &AtomicBool,
 ) -> Vec<Failure> {
@@ -120,7 +124,7 @@ fn watch(
         if last {
             return failures;
         }
-        std::thread::sleep((cpu_time().saturating_sub(began) * PROCESS_SHARE).clamp(POLL, MAX_PAUSE));
+        std::thread::sleep((cpu_time().saturating_sub(began) * PROCESS_SHARE).min(MAX_PAUSE).max(poll));
     }
 }
 

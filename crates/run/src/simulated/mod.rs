@@ -81,7 +81,7 @@ pub(crate) fn perform((workload, options, folder): (&Workload, &Options, &Folder
         serde_json::from_str(&text.replace(&inside[1..inside.len() - 1], &outside[1..outside.len() - 1]))?;
     fs::remove_file(handover).and_then(|()| fs::remove_file(output))?;
     if workload.layout().of_nodes().any(|spec| spec.limits.memory.is_some()) {
-        let what = "computation takes no simulated time, so the limit on memory does not see what is freed before a node next waits";
+        let what = "in simulated time the limit on memory is checked once a second, so it does not see a shorter peak";
         outcome.notes.push(what.to_owned());
     }
     if options.isolation.is_some() {

@@ -309,7 +309,7 @@ fn assemble(
         };
         tokio::join!(starvation, restarts);
     });
-    let limits = LimitWatch::start(&shared).map_err(SetupError::harness)?;
+    let limits = LimitWatch::start(&shared, options.is_simulated).map_err(SetupError::harness)?;
     Ok(System {
         shared,
         events: Events::new(events, recorder),

@@ -59,7 +59,7 @@ pub fn rubric(argument: &Path, notes: Notes) -> PathBuf {
 
 /// The rubric in the folder of an assignment. The output folder of a grading has a copy of one too.
 fn of_assignment(folder: &Path) -> Option<PathBuf> {
-    let rubric = folder.join(grade::assignment::RUBRIC);
+    let rubric = folder.join(grade::outputs::names::RUBRIC);
     (rubric.is_file() && !folder.join(grade::journal::JOURNAL).exists()).then_some(rubric)
 }
 

@@ -59,6 +59,7 @@ fn a_handout_has_no_rubric_no_reference_and_no_hidden_item() {
     for file in [
         "README.md",
         "starter/node.sh",
+        "starter/.DS_Store",
         "docs/solution/node.sh",
         "references/node.sh",
         "notes.txt",
@@ -106,10 +107,16 @@ fn a_simulated_grading_is_the_same_each_time_and_decisions_outlast_it() {
     let simulation = read(&lab, "out/submissions/ann/runs/short-1/results/short/latest/simulation.json");
     assert!(!simulation.contains("rubric.toml") && !simulation.contains("/class"), "{simulation}");
 
-    let decided = read(&lab, "out/review.csv").replace(",,,", ",2,an essay,") + "bob,,,-1.5,late\r\n";
+    let decided = read(&lab, "out/review.csv").replace(",,,", ",2,an essay,")
+        + "bob,,,-1.5,late\r\nann,short,lww,1,old\r\n";
     write(&lab, "out/decisions.csv", &decided);
-    assert_eq!(grade_by(&lab, "out", &["--fresh"], |_| {}).status.code(), Some(0));
-    assert!(read(&lab, "out/grades.csv").contains("\nbob,8.5,15,no,10,0,-1.5\r\nmax,4,15,no,2,2,0\r"));
+    let again = grade_by(&lab, "out", &["--fresh"], |_| {});
+    assert_eq!(again.status.code(), Some(0));
+    assert!(String::from_utf8_lossy(&again.stdout).contains("ann: lww in short needs no review"));
+    assert!(
+        read(&lab, "out/grades.csv")
+            .contains("\nann,15,15,no,10,5,0\r\nbob,8.5,15,no,10,0,-1.5\r\nmax,4,15,no,2,2,0\r")
+    );
     let page = read(&lab, "out/submissions/bob/feedback.html");
     assert!(
         page.contains("1.5 taken away (late)") && page.contains("Usual causes") && !page.contains("runs/"),
@@ -121,7 +128,9 @@ fn a_simulated_grading_is_the_same_each_time_and_decisions_outlast_it() {
 #[ignore = "slow tier: needs python3 and namespaces"]
 fn what_cannot_be_simulated_is_graded_in_real_time_and_a_crash_shows_its_line() {
     let hog = "exec python3 -c 'kept = []\nwhile True: kept.append(b\"x\" * 9_000_000)'";
-    let lab = simulated(&[("ann", "exec python3 ./peers.py"), ("hog", hog)]);
+    let late = "python3 ./late.py & exec \"$HARNESS\" node lww --bug nil-default \"$@\"";
+    let lab = simulated(&[("ann", "exec python3 ./peers.py"), ("hog", hog), ("lea", late)]);
+    write(&lab, "class/lea/late.py", "import time\n\ntime.sleep(1.5)\nwhile True: pass\n");
     write(
         &lab,
         "rubric.toml",
@@ -135,9 +144,14 @@ fn what_cannot_be_simulated_is_graded_in_real_time_and_a_crash_shows_its_line() 
     );
     grade_by(&lab, "out", &[], |_| {});
     let (machine, page) = (read(&lab, "out/machine.csv"), read(&lab, "out/submissions/ann/feedback.html"));
-    assert!(machine.ends_with(",real\r\n") && machine.contains(",simulated\r\nhog,"), "{machine}");
+    assert!(machine.contains(",simulated\r\nhog,") && machine.contains(",real\r\nlea,"), "{machine}");
+    // A submission that has shown a violation gets no second run.
+    assert!(
+        machine.ends_with(",simulated\r\n") && read(&lab, "out/review.csv").contains("\nlea,short,"),
+        "{machine}"
+    );
     assert!(read(&lab, "out/submissions/hog/feedback.md").contains("exceeds a limit"));
-    assert!(page.contains("peers.py:3: urllib.request.urlopen("), "{page}");
+    assert!(page.contains("peers.py:3: urllib.request.urlopen(") && !page.contains("/nodes/"), "{page}");
 }
 
 #[test]

@@ -2,10 +2,10 @@
 
 use std::path::{Path, PathBuf};
 
+use super::outputs::names::RUBRIC;
 use super::rubric::{Rubric, RubricItem};
-use super::{layout, tree};
+use super::{layout, tree, unpack};
 
-pub const RUBRIC: &str = "rubric.toml";
 /// What is in this folder lies at the top of the handout.
 pub const STARTER: &str = "starter";
 /// The text, and the workloads.
@@ -15,6 +15,14 @@ const HANDED_OUT: [&str; 3] = ["README.md", "docs", "workloads"];
 pub fn place(file: &Path) -> Option<&Path> {
     let is_handed_out = HANDED_OUT.iter().any(|name| file.starts_with(name));
     file.strip_prefix(STARTER).ok().or(is_handed_out.then_some(file))
+}
+
+/// The path of `file` in the handout, if students get it from the assignment of `rubric`.
+pub(super) fn in_handout(rubric: &Path, file: &Path) -> Option<PathBuf> {
+    let (rubric, file) = (rubric.canonicalize().ok()?, file.canonicalize().ok()?);
+    let folder =
+        rubric.parent().filter(|folder| folder.join(STARTER).is_dir() && rubric.ends_with(RUBRIC))?;
+    place(file.strip_prefix(folder).ok()?).map(Path::to_owned)
 }
 
 /// The files that students get of the assignment in `folder`, each with its path in the handout.
@@ -45,7 +53,7 @@ pub fn handout(folder: &Path, rubric: &Rubric) -> Result<Vec<(PathBuf, PathBuf)>
     for (file, _) in tree::files(&folder).map_err(|error| error.to_string())? {
         let path = folder.join(&file);
         if !layout::is_foreign(&file)
-            && !file.iter().any(|name| name == "results")
+            && !file.iter().any(|name| name == "results" || unpack::is_litter(name))
             && !withheld.iter().any(|it| path.starts_with(it))
         {
             files.extend(place(&file).map(|place| (path, place.to_owned())));

@@ -18,7 +18,8 @@
 //! In simulated time the machine's load changes nothing, and a second run would be the same, so none is repeated for these reasons.
 //!
 //! Only failures caused by the machine are rerun. If a submission could force a rerun, by not responding or by exiting, it
-//! could choose which of its runs count.
+//! could choose which of its runs count. For the same reason, real time replaces a void simulation only if that
+//! [shows no violation](super::run_unit::shows_violation).
 //!
 //! Some violations compare only values of the run itself, so they are proofs on any machine
 //! ([`is_timeless`](checks::Check::is_timeless)): no delay makes a session read an older value. They stay when a run is repeated.

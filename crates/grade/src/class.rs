@@ -4,7 +4,7 @@
 //! confirmed the failure by then.
 //! Results are written to the journal before they are used.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
@@ -81,6 +81,8 @@ struct ClassProgress {
     known: KnownResults,
     /// The submissions that this process has prepared; `None`: refused.
     ready: BTreeMap<String, Option<PreparedSubmission>>,
+    /// The submissions that have made a simulation void. Each further one could take the whole `timeout`.
+    unsimulated: BTreeSet<String>,
     again: Vec<UnitId>,
     /// What the runs of those units have proved all the same.
     proofs: BTreeMap<UnitId, blame::Proofs>,
@@ -97,17 +99,14 @@ impl ClassProgress {
         let Some(item) = grading.item(unit) else { return Need::NoRun };
         let is_lost =
             !self.known.units.contains_key(unit) && is_lost(item, &unit.submission, &self.known.units);
-        let has_lost = |name: &str| {
-            grading.rubric.items.iter().any(|item| {
-                runs(item, name, &self.known.units).flat_map(|run| &run.checks).any(|check| {
-                    check.mark == Mark::Failed
-                        && item.checks.iter().any(|it| it.check == check.check && it.points > 0.0)
-                })
-            })
+        let is_settled = |name: &str| {
+            let mut own = grading.rubric.items.iter().flat_map(|item| runs(item, name, &self.known.units));
+            own.any(|run| run.exit_code.is_none())
+                || score(grading.rubric, &[name.to_owned()], &self.known).submissions[0].has_failed()
         };
         match self.ready.get(&unit.submission) {
             _ if is_lost => Need::NoRun,
-            _ if grading.unchanged.is_some_and(|name| has_lost(name) || has_lost(&unit.submission)) => {
+            _ if grading.unchanged.is_some_and(|name| is_settled(name) || is_settled(&unit.submission)) => {
                 Need::NoRun
             }
             None => Need::Preparation,
@@ -129,12 +128,11 @@ impl ClassProgress {
     }
 }
 
-/// Grades all units without a result, and writes all outputs. `Ok(None)`: it was interrupted; the results so
-/// far have been written.
+/// Grades all units without a result until it is stopped, and writes all outputs.
 ///
 /// # Errors
 /// [`GradeError`]: a failure of the harness; the results so far are in the journal.
-pub fn grade(grading: &Grading<'_>) -> Result<Option<ClassScore>, GradeError> {
+pub fn grade(grading: &Grading<'_>) -> Result<(ClassScore, KnownResults), GradeError> {
     let fingerprints = Fingerprints::of(grading.rubric);
     let names: Vec<String> = grading.submissions.iter().map(|submission| submission.name.clone()).collect();
     let mut files = names::reserve(grading.out, &names, grading.rubric_text)?;
@@ -147,6 +145,7 @@ pub fn grade(grading: &Grading<'_>) -> Result<Option<ClassScore>, GradeError> {
         files,
         known,
         ready: BTreeMap::new(),
+        unsimulated: BTreeSet::new(),
         again: Vec::new(),
         proofs: BTreeMap::new(),
         unconfirmed: BTreeMap::new(),
@@ -184,7 +183,7 @@ pub fn grade(grading: &Grading<'_>) -> Result<Option<ClassScore>, GradeError> {
     let class = outputs::write_all(grading.rubric, &names, &state.known, &mut state.files)?;
     match state.failed.or(state.full_disk.map(GradeError::FullDisk)) {
         Some(error) => Err(error),
-        None => Ok((!(grading.stop)()).then_some(class)),
+        None => Ok((class, state.known)),
     }
 }
 
@@ -380,6 +379,7 @@ fn run_pending(
     let ready = state.lock().ready.get(name).cloned().flatten();
     let (Some(ready), Some(item)) = (ready, grading.item(id)) else { return Ok(()) };
     let (rubric, watch) = (&ready.own(grading.rubric), grading.host);
+    let is_unsimulated = state.lock().unsimulated.contains(name);
     let mut unit = Unit {
         rubric,
         item,
@@ -388,7 +388,7 @@ fn run_pending(
         isolation: grading.isolation,
         hidden: &grading.hidden(),
         own_network: grading.own_network,
-        is_simulated: grading.simulates(id),
+        is_simulated: grading.simulates(id) && !is_unsimulated,
     };
     let above = grading.out.join(names::above_runs(name, item.visible));
     let folder = above.join("runs").join(run_unit::folder_name(id));
@@ -402,8 +402,11 @@ fn run_pending(
     };
     let mut attempt = run(&unit)?;
     if unit.is_simulated && attempt.end != RunEnd::Interrupted && attempt.is_void() {
-        unit.is_simulated = false;
-        attempt = run(&unit)?;
+        state.lock().unsimulated.insert(name.clone());
+        if !run_unit::shows_violation(item, &folder) {
+            unit.is_simulated = false;
+            attempt = run(&unit)?;
+        }
     }
     if attempt.end == RunEnd::Interrupted {
         return Ok(());
@@ -417,10 +420,13 @@ fn run_pending(
     run_unit::remove_copies(&left)
         .map_err(|source| GradeError::Io { what: format!("cannot tidy up {}", left.display()), source })?;
     let is_alone = attempts > 1 || grading.jobs == 1;
-    let mut judgement = blame::judge(item, &attempt, attempts, is_alone);
+    // Some mutants flood the machine, and would do so alone for each of their runs.
+    let number = if grading.unchanged.is_some_and(|it| it != name) { ATTEMPTS } else { attempts };
+    let mut judgement = blame::judge(item, &attempt, number, is_alone);
     state.lock().proofs.remove(id).unwrap_or_default().add_to(&mut judgement);
     let Judgement { checks, unscored, blame, why, mut log, again, proofs } = judgement;
     let own_lines = own_lines::of_run(&left, &ready.dir, &checks, &mut log);
+    own_lines::shorten_paths(&left, &mut log);
     let failures = attempt.results.as_ref().map_or(&[][..], |results| &results.failures);
     let hit_limit = failures.iter().any(|failure| failure.limit.is_some());
     let record = UnitRecord {

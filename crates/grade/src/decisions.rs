@@ -50,7 +50,9 @@ fn parse(text: &str, rubric: &Rubric, submissions: &[String]) -> Result<Vec<Deci
                 "line {line} has more cells than headings; expected quotes around a cell with `{separator}`"
             ));
         }
-        let Some(new) = decision(cells, rubric, submissions).map_err(|why| format!("line {line}: {why}"))?
+        let of = columns(header, &["of"]).next().and_then(|place| points(row.text(place)));
+        let Some(new) =
+            decision(cells, of, rubric, submissions).map_err(|why| format!("line {line}: {why}"))?
         else {
             continue;
         };
@@ -64,9 +66,10 @@ fn parse(text: &str, rubric: &Rubric, submissions: &[String]) -> Result<Vec<Deci
     Ok(all)
 }
 
-/// `None`: the row has no points yet.
+/// `of`: the check's points when it was reviewed. `None`: the row has no points yet.
 fn decision(
     [submission, item, check, given, note]: [&str; 5],
+    of: Option<f64>,
     rubric: &Rubric,
     submissions: &[String],
 ) -> Result<Option<Decision>, String> {
@@ -101,8 +104,13 @@ fn decision(
         let check = item.checks.iter().find(|it| it.check == check || check.is_empty() && names.len() == 1);
         let check =
             check.ok_or_else(|| format!("expected a check of {}: {}", item.name, list(&names, "or")))?;
+        let most = show(check.points);
+        if let Some(of) = of.map(show).filter(|of| *of != most) {
+            return Err(format!(
+                "these points are out of {of}, but the check is now worth {most}; expected that under `of`"
+            ));
+        }
         if !(0.0..=check.points).contains(&points) {
-            let most = show(check.points);
             return Err(format!(
                 "{given} points for {} in {}; expected 0 to {most}, or a row without item and check",
                 check.check, item.name
@@ -146,6 +154,7 @@ mod tests {
         );
         assert_eq!(decided("Points;Submission;Why\n\n2,5;ann;a report\n;;\n"), Ok((2.5, true)));
         assert_eq!(decided(&format!("{head}ann,,,-3,late")), Ok((0.0, true)));
+        assert_eq!(decided(&format!("{head}ann,,,50,bonus")), Ok((15.0, true)));
     }
 
     #[test]
@@ -161,6 +170,8 @@ mod tests {
             let error = decided(&format!("submission,item,check,points,note\n{rows}")).unwrap_err();
             assert!(error.contains(said), "{error}");
         }
+        let outdated = decided("submission,item,check,points,of\nann,outage,lww,2,2").unwrap_err();
+        assert!(outdated.contains("out of 2, but the check is now worth 5"), "{outdated}");
         assert!(decided("ann,,,1").unwrap_err().contains("expected the headings"));
     }
 }

@@ -26,8 +26,8 @@ pub struct Grading<'a> {
     pub by_load: bool,
     /// Whether each run gets a network of its own.
     pub own_network: bool,
-    /// If the submissions are mutants: the name of the unchanged solution. Each is then graded only until it has lost a point, and
-    /// none once that one has.
+    /// If the submissions are mutants: the name of the unchanged solution. Each is then graded only until it has lost a point or
+    /// timed out, and none once that one has.
     pub unchanged: Option<&'a str>,
     /// Isolation of builds, and folders that are hidden from builds and nodes: other submissions and their results.
     pub build_isolation: BuildIsolation<'a>,

@@ -53,6 +53,13 @@ pub fn of_run(folder: &Path, code: &Path, checks: &[CheckMark], log: &mut Vec<St
     Vec::new()
 }
 
+/// Leaves out the way to a node's copy of the submission, which is the grader's own.
+pub fn shorten_paths(folder: &Path, log: &mut [String]) {
+    let copy = format!(r"{}/[^/]+/(\./)*", regex::escape(&folder.join("nodes").to_string_lossy()));
+    let Ok(copy) = Regex::new(&copy) else { return };
+    log.iter_mut().for_each(|line| *line = copy.replace_all(line, "").into_owned());
+}
+
 /// The last lines of standard error in a node's log.
 fn errors(log: &Path) -> Option<String> {
     let (mut file, mut bytes) = (tree::open(log).ok()?, Vec::new());

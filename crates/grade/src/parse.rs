@@ -230,6 +230,7 @@ fn item(
     let mut item = RubricItem {
         name,
         about,
+        in_handout: super::assignment::in_handout(rubric, &workload),
         workload,
         repeats: repeats.unwrap_or(fallback.0),
         timeout,

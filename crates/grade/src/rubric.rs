@@ -81,6 +81,8 @@ pub struct RubricItem {
     /// A description; may be empty.
     pub about: String,
     pub workload: PathBuf,
+    /// Where students have that file, if the rubric is an [assignment's](crate::assignment).
+    pub in_handout: Option<PathBuf>,
     /// Number of runs, each with its own seed; at least 1.
     pub repeats: u32,
     /// Time limit of a run.

@@ -11,19 +11,19 @@ use super::outputs::names::EARLIER;
 use super::prepare::own_settings;
 use super::record::UnitId;
 use super::rubric::{Rubric, RubricItem};
+use checks::Verdict;
 use config::{Problems, built_in};
+use histories::history::reader;
 use histories::seed::Rng;
 use reports::results::Results;
 use runner::host::{HostWatch, MachineState};
 pub use runner::process::RunEnd;
-use runner::request::{Answer, Request};
+use runner::request::{Answer, Request, fix_date};
 use runner::{Stop, own_network, process};
 use workload::{OWN_FILE, title};
 
 /// Maximum length of the harness's error output that is kept, in characters.
 const WORDS: usize = 2_000;
-/// When simulated runs begin. Programs draw on the clock, so the seed alone would not decide a run.
-const DATE: &str = "2027-01-15T08:00:00Z";
 
 #[derive(Clone, Copy, Debug)]
 pub struct Unit<'a> {
@@ -59,12 +59,41 @@ impl Unit<'_> {
     }
 
     /// Shell commands that repeat the run in the folder of a student's program. They name no file of this machine, and
-    /// carry the workload with them unless it is built in. Limits need Linux, so they are only set `with_limits`.
+    /// carry the workload with them unless it is built in or handed out. Limits need Linux, so they are only set `with_limits`.
     ///
     /// # Errors
     /// The workload or its protocol cannot be read.
     pub fn rerun(&self, with_limits: bool) -> Result<String, Problems> {
         let mut lines = Vec::from_iter(self.rubric.submission.build.clone());
+        let (workload, protocol) = match &self.item.in_handout {
+            Some(workload) => (workload.display().to_string(), None),
+            None => self.carry(&mut lines)?,
+        };
+        let keep = |set: &str| {
+            (with_limits
+                || !self.item.tables.iter().any(|table| set.starts_with(&format!("{table}.limits."))))
+                && (protocol.is_none() || !set.starts_with("client.protocol="))
+        };
+        let mut words = vec!["harness".to_owned(), "run".to_owned(), workload];
+        words.extend(self.arguments(keep).iter().map(|word| word.replace(OWN_FILE, "./")));
+        words.extend(protocol.into_iter().flat_map(|file| ["--protocol".to_owned(), file]));
+        lines.push(match &self.rubric.submission.compose {
+            Some(compose) => {
+                words.extend(["--compose", compose.file.as_deref().unwrap_or(".")].map(str::to_owned));
+                shell_words::join(words)
+            }
+            // As in the grading, each node starts in a copy of the folder.
+            None => {
+                self.item.tables.iter().fold(shell_words::join(words), |line, table| {
+                    format!("{line} --set {table}.copy=\"$PWD\"")
+                })
+            }
+        });
+        Ok(secrets::mask(&lines.join("\n")).into_owned())
+    }
+
+    /// Adds the `lines` that write the item's workload and protocol, and returns their names.
+    fn carry(&self, lines: &mut Vec<String>) -> Result<(String, Option<String>), Problems> {
         let names = self
             .item
             .checker_files
@@ -91,28 +120,7 @@ impl Unit<'_> {
             None => write(text, ".toml"),
         };
         let protocol = self.item.protocol.as_deref().map(text_of).transpose()?;
-        let protocol = protocol.map(|text| write(text, ".protocol.toml"));
-        let keep = |set: &str| {
-            (with_limits
-                || !self.item.tables.iter().any(|table| set.starts_with(&format!("{table}.limits."))))
-                && (protocol.is_none() || !set.starts_with("client.protocol="))
-        };
-        let mut words = vec!["harness".to_owned(), "run".to_owned(), workload];
-        words.extend(self.arguments(keep).iter().map(|word| word.replace(OWN_FILE, "./")));
-        words.extend(protocol.into_iter().flat_map(|file| ["--protocol".to_owned(), file]));
-        lines.push(match &self.rubric.submission.compose {
-            Some(compose) => {
-                words.extend(["--compose", compose.file.as_deref().unwrap_or(".")].map(str::to_owned));
-                shell_words::join(words)
-            }
-            // As in the grading, each node starts in a copy of the folder.
-            None => {
-                self.item.tables.iter().fold(shell_words::join(words), |line, table| {
-                    format!("{line} --set {table}.copy=\"$PWD\"")
-                })
-            }
-        });
-        Ok(secrets::mask(&lines.join("\n")).into_owned())
+        Ok((workload, protocol.map(|text| write(text, ".protocol.toml"))))
     }
 }
 
@@ -139,6 +147,15 @@ impl RunOutcome {
         };
         self.end == RunEnd::TimedOut || self.results.as_ref().is_none_or(is_void)
     }
+}
+
+/// Whether the history of the unfinished run in `folder` already violates a check of `item`.
+pub fn shows_violation(item: &RubricItem, folder: &Path) -> bool {
+    let history = run_folder(folder).and_then(|run| reader::read(&run.join("history.jsonl")).ok());
+    history.is_some_and(|history| {
+        let mut checks = item.checks.iter().filter_map(|it| checks::find(&it.check));
+        checks.any(|check| check.check(&history).verdict == Verdict::Invalid)
+    })
 }
 
 /// Runs the unit, with results in `folder`, where an earlier attempt is set aside; `stop` tells whether to interrupt it.
@@ -174,7 +191,7 @@ pub fn run(
     let answer = request.perform(stop, |command| {
         super::child::clean_environment(command);
         if unit.is_simulated {
-            command.env("HARNESS_DATE", DATE);
+            fix_date(command);
         } else if unit.own_network {
             own_network::enter(command);
         }

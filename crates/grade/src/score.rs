@@ -30,6 +30,8 @@ pub struct SubmissionScore {
     pub items: Vec<ItemScore>,
     /// Points that were added or taken by hand, each with its note.
     pub added: Vec<(f64, String)>,
+    /// The checks whose decision is not used, as they need no review.
+    pub lapsed: Vec<String>,
 }
 
 /// The scores of an item of a submission.
@@ -133,6 +135,7 @@ impl SubmissionScore {
             name: self.name.clone(),
             refused: self.refused.clone(),
             added: if visible { self.added.clone() } else { Vec::new() },
+            lapsed: Vec::new(),
         })
     }
 
@@ -144,7 +147,7 @@ impl SubmissionScore {
             .map(ItemScore::points)
             .fold((0.0, 0.0), |sum, item| (sum.0 + item.0, sum.1 + item.1));
         let added: f64 = self.added.iter().map(|(points, _)| points).sum();
-        (round((points + added).max(0.0)), round(of))
+        (round((points + added).min(of).max(0.0)), round(of))
     }
 
     pub fn has_all_points(&self) -> bool {
@@ -195,7 +198,7 @@ pub fn score(rubric: &Rubric, submissions: &[String], known: &KnownResults) -> C
         let prepared = known.prepared.get(&name);
         let refused = prepared.and_then(|prepared| prepared.refused.clone());
         let items = rubric.items.iter().map(|item| of_item(item, &name, prepared, &known.units)).collect();
-        let mut scored = SubmissionScore { name, refused, items, added: Vec::new() };
+        let mut scored = SubmissionScore { name, refused, items, added: Vec::new(), lapsed: Vec::new() };
         known.decisions.iter().for_each(|decision| decide(&mut scored, decision));
         scored
     };
@@ -207,9 +210,10 @@ fn decide(scored: &mut SubmissionScore, Decision { submission, check, points, no
         return;
     }
     let Some((item, check)) = check else { return scored.added.push((*points, note.clone())) };
-    let checks = scored.items.iter_mut().filter(|it| it.name == *item).flat_map(|it| &mut it.checks);
-    for check in checks.filter(|it| it.check == *check) {
-        (check.points, check.by_hand) = (Some(*points), Some(note.clone()));
+    let mut checks = scored.items.iter_mut().filter(|it| it.name == *item).flat_map(|it| &mut it.checks);
+    match checks.find(|it| it.check == *check && it.needs_review()) {
+        Some(check) => (check.points, check.by_hand) = (Some(*points), Some(note.clone())),
+        None => scored.lapsed.push(format!("{check} in {item}")),
     }
 }
 

@@ -32,15 +32,16 @@ pub(crate) struct Context {
 
 /// All that follows the heading of a finding.
 pub fn body(finding: &Finding) -> Doc {
-    opening(finding, None) + story(finding) + proof(finding) + also(finding) + advice(finding, "next")
+    account(finding) + advice(finding, "next")
+}
+
+fn account(finding: &Finding) -> Doc {
+    opening(finding, None) + story(finding) + proof(finding) + also(finding)
 }
 
 /// The same for a reader who cannot ask `harness explain`.
 pub fn explained(finding: &Finding) -> Doc {
-    opening(finding, None)
-        + story(finding)
-        + proof(finding)
-        + also(finding)
+    account(finding)
         + field("hint", paragraph(with_code(&finding.hint)))
         + field("usual causes", paragraphs(finding.in_manual().map(|kind| with_code(kind.causes))))
 }

@@ -107,12 +107,9 @@ pub fn checks(checks: &[&CheckRow], problems: &[Problem]) -> Doc {
     };
     let header = cells!["check", "mode", "verdict", "what it judged", detail("promised")];
     let whole = table(header, checks.iter().map(row));
-    let forms = [
-        whole.clone(),
-        whole.with_brief_cells(),
-        paragraph(verdicts(checks)),
-        brief(3, verdicts(checks), ""),
-    ];
+    let verdicts = verdicts(checks);
+    let forms =
+        [whole.clone(), whole.with_brief_cells(), paragraph(verdicts.clone()), brief(3, verdicts, "")];
     choice(3, forms.map(|form| form.under(detail("Checks"))))
 }
 

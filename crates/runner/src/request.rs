@@ -33,6 +33,11 @@ pub struct Answer {
     pub said: String,
 }
 
+/// Programs draw their timeouts from the clock, so only seed and date together decide a simulated run.
+pub fn fix_date(command: &mut Command) {
+    command.env("HARNESS_DATE", "2027-01-15T08:16:40Z");
+}
+
 impl Request<'_> {
     /// `prepare` may change the environment and the namespaces of the process.
     ///

@@ -28,7 +28,8 @@ use grade::outputs::names::{GRADEBOOK, RUBRIC, SUBMISSIONS};
 use grade::prepare::BuildIsolation;
 use grade::reference::{self, Outcome};
 use grade::roster::Roster;
-use grade::score::{ClassScore, SubmissionScore, score};
+use grade::rubric::RubricItem;
+use grade::score::{ClassScore, SubmissionScore};
 use grade::{ClassPart, Rubric, parse};
 use grade::{decisions, merge};
 use output::file;
@@ -196,10 +197,8 @@ fn grade(
     }
     let mut theirs = vec![args.rubric.clone()];
     theirs.extend(args.roster.clone());
-    theirs.extend(rubric.items.iter().map(|item| item.workload.clone()));
-    theirs.extend(rubric.items.iter().flat_map(|item| item.checker_files.clone()));
-    let protocols = rubric.items.iter().filter_map(|item| item.protocol.clone());
-    let own: Vec<PathBuf> = theirs.iter().cloned().chain(protocols).chain([out.to_owned()]).collect();
+    theirs.extend(rubric.items.iter().flat_map(RubricItem::files).cloned());
+    let own = [&theirs[..], &[out.to_owned()]].concat();
     let (mut submissions, download) = match (&args.references, &args.mutate) {
         (Some(names), _) => (reference::submissions(rubric, names).map_err(usage)?, None),
         (_, Some(solution)) => {
@@ -259,12 +258,13 @@ fn grade(
     let out = out.canonicalize().map_err(broken)?;
     let mut hidden = vec![out.clone()];
     hidden.extend(theirs.iter().filter_map(|path| path.canonicalize().ok()));
+    let is_late = || args.time_limit.is_some_and(|limit| began.elapsed() > limit);
     let grading = Grading {
         rubric,
         rubric_text,
         submissions: &submissions,
         fresh: args.fresh,
-        part: ClassPart { which, of, submissions: names.clone() },
+        part: ClassPart { which, of, submissions: names },
         out: &out,
         jobs,
         by_load: args.jobs.is_none(),
@@ -274,7 +274,7 @@ fn grade(
         isolation: &args.isolation,
         harness: &harness,
         host: &host::HostWatch::start(&out),
-        stop: &|| interrupt.asked() || args.time_limit.is_some_and(|limit| began.elapsed() > limit),
+        stop: &|| interrupt.asked() || is_late(),
         tell: &|event| progress.tell(event),
     };
     let class = class::grade(&grading);
@@ -287,14 +287,10 @@ fn grade(
         GradeError::Output(error) => not_written(error),
         error => broken(error),
     })?;
-    let decisions = decisions::read(&out, rubric, &names).map_err(usage)?;
-    let known = KnownResults { decisions, ..KnownResults::read(&out.join(JOURNAL)).map_err(broken)? };
-    if class.is_none() && !interrupt.asked() {
+    if is_late() && !interrupt.asked() {
         eprintln!("note: --time-limit has ended the grading; the same command continues from there");
-        let names: Vec<String> = submissions.iter().map(|submission| submission.name.clone()).collect();
-        return Ok(Some((score(rubric, &names, &known), known)));
     }
-    Ok(class.map(|class| (class, known)))
+    Ok((!interrupt.asked()).then_some(class))
 }
 
 /// The submissions of the class, and the download that has their files. `own` are the paths of the grading itself.

@@ -11,7 +11,8 @@ use crate::cli::overrides::show_errors;
 use crate::cli::run::print;
 use crate::cli::{EXIT_USAGE, EXIT_VALID};
 use config::{did_you_mean, list};
-use grade::assignment::{self, RUBRIC};
+use grade::assignment;
+use grade::outputs::names::RUBRIC;
 use grade::{parse, tree};
 
 pub fn hand_out(folder: &Path, to: &Path, with_rubric: bool) -> Exit {

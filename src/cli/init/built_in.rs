@@ -5,7 +5,8 @@ use std::path::{Path, PathBuf};
 use super::start::{NODE, Start};
 use crate::cli::exit::usage;
 use config::built_in;
-use grade::assignment::{self, RUBRIC, STARTER};
+use grade::assignment::{self, STARTER};
+use grade::outputs::names::RUBRIC;
 
 pub struct System {
     /// Also that of its rubric.

@@ -225,9 +225,7 @@ fn run_one(
         outputs: outputs.path(),
         limit: None,
     };
-    // Nodes draw their timeouts from the clock, so in simulated time only seed and date together decide a run.
-    let answer = request.perform(stop, |command| _ = command.env("HARNESS_DATE", "2027-01-15T08:16:40Z"));
-    let answer = answer.map_err(|error| error.to_string())?;
+    let answer = request.perform(stop, runner::request::fix_date).map_err(|error| error.to_string())?;
     (answer.ended.end != RunEnd::Interrupted).then(|| answer.into_results()).transpose()
 }
 

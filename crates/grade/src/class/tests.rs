@@ -129,10 +129,10 @@ impl Lab {
                 _ => {}
             },
         };
-        let class = grade(&grading).unwrap_or_else(|error| panic!("{error}"));
+        grade(&grading).unwrap_or_else(|error| panic!("{error}"));
         let known = KnownResults::read(&out.join(crate::journal::JOURNAL)).unwrap();
         let units = known.units.into_values().collect();
-        Done { units, kept: kept.into_inner(), why: why.into_inner(), interrupted: class.is_none() }
+        Done { units, kept: kept.into_inner(), why: why.into_inner(), interrupted: stop() }
     }
 
     /// The content of a file of the output folder.

@@ -56,7 +56,10 @@ pub(super) fn by_hand(scored: &SubmissionScore) -> Vec<String> {
 
 fn document(rubric: &Rubric, scored: &SubmissionScore, known: &KnownResults, form: Form) -> Doc {
     let [visible, hidden] = scored.by_visibility();
-    let (shown, (points, of)) = (Vec::from_iter(&visible.items), visible.points());
+    // Points by hand belong to the total, which a student with hidden items does not see.
+    let counted = if hidden.items.is_empty() { visible.added.clone() } else { Vec::new() };
+    let (points, of) = SubmissionScore { added: counted, ..visible.clone() }.points();
+    let shown = Vec::from_iter(&visible.items);
     let open = shown.iter().flat_map(|item| &item.checks).filter(|check| check.points.is_none());
     let open: f64 = open.map(|check| check.of).sum();
     let open = if open > 0.0 { format!(" Not decided yet: {} more.", show(open)) } else { String::new() };
@@ -73,7 +76,7 @@ fn document(rubric: &Rubric, scored: &SubmissionScore, known: &KnownResults, for
     out += introduced("What was assumed about your files:", list(prepared.iter().flat_map(|it| &it.assumed)));
     if let Some(why) = &scored.refused {
         let end = if why.ends_with('?') { "" } else { "." };
-        let review = "It is marked for review, and earns nothing until somebody has looked at it.";
+        let review = "It is marked for review, and its tests earn nothing until somebody has looked at it.";
         let log = prepared.map(|prepared| prepared.log.join("\n")).unwrap_or_default();
         return out
             + paragraph(format!("It could not be graded: {why}{end}"))

@@ -3,7 +3,7 @@
 use super::table::{failed, remarks};
 use crate::reference::{Outcome, compare};
 use crate::rubric::Rubric;
-use crate::score::{ClassScore, SubmissionScore, show};
+use crate::score::{CheckScore, ClassScore, SubmissionScore, show};
 use checks::counted;
 use reports::cells;
 use reports::document::{Doc, gap, painted, paragraph, table};
@@ -33,19 +33,14 @@ pub fn document(rubric: &Rubric, class: &ClassScore) -> Doc {
 }
 
 /// `10 in outage (lww); 5 in delay (crashes)`
-pub(super) fn lost(scored: &SubmissionScore) -> String {
+fn lost(scored: &SubmissionScore) -> String {
     if let Some(why) = &scored.refused {
         return why.clone();
     }
     let each = scored.items.iter().filter_map(|item| {
         let (points, of) = item.points();
         let mut reasons = failed(item);
-        reasons.extend(
-            item.checks
-                .iter()
-                .any(|check| check.undecided > 0 || check.needs_review() && !scored.has_failed())
-                .then_some("not decided"),
-        );
+        reasons.extend(item.checks.iter().any(CheckScore::needs_review).then_some("not decided"));
         (!reasons.is_empty())
             .then(|| format!("{} in {} ({})", show(of - points), item.name, reasons.join(", ")))
     });

@@ -134,6 +134,9 @@ pub(super) fn remarks(class: &ClassScore) -> Doc {
     for scored in &class.submissions {
         let line = |text: &str| format!("{}: {text}", scored.name);
         decided.extend(by_hand(scored).iter().map(|what| line(what)));
+        decided.extend(
+            scored.lapsed.iter().map(|what| line(&format!("{what} needs no review, so its row is not used"))),
+        );
         if let Some(why) = &scored.refused {
             review.extend(scored.needs_review().then(|| line(why)));
             continue;

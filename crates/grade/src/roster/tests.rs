@@ -10,10 +10,9 @@ fn filled(roster: &str, submissions: &[&str]) -> Gradebook {
             ..CheckScore::default()
         }];
         SubmissionScore {
-            added: Vec::new(),
             name: (*name).to_owned(),
-            refused: None,
             items: vec![ItemScore { checks, ..ItemScore::default() }],
+            ..SubmissionScore::default()
         }
     };
     let class = ClassScore { submissions: submissions.iter().zip(1..).map(scored).collect() };

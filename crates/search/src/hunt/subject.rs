@@ -33,9 +33,9 @@ impl Subject {
     pub fn of(workload: &Workload, mut base: PlainWorkload) -> Self {
         let scope = Scope::of(workload);
         base.skip_directed_faults();
+        base.settings.remove("situations");
         let written = base.clone();
         base.faults.clear();
-        base.settings.remove("situations");
         base.settings.remove("seed");
         if let Some(client) = base.settings.get_mut("client").and_then(toml::Value::as_table_mut)
             && scope.has_elections
@@ -113,7 +113,6 @@ impl Subject {
 
     pub(super) fn in_storm(&self, storm: &Storm, rng: &mut Rng) -> Result<PlainWorkload, String> {
         let mut draft = PlainWorkload { faults: Vec::new(), ..self.written.clone() };
-        draft.settings.remove("situations");
         self.load.lighten(&mut draft, storm, rng);
         self.complete(draft, &storm.schedule, rng.below(1 << 31))
     }

@@ -429,6 +429,13 @@ ROLES = [
 ]
 
 
+OF_RUBRICS = [
+    Feature("known-leader", 0.7, sets({"checks.known-leader": "optional", "cluster.elect-within": "1500ms"}), needs="leader-check", unless="leaders-by-turns"),
+    Feature("requests-overlap", 0.5, sets({"requests-overlap": True}), needs="premise"),
+    Feature("sandboxed", 0.5, lambda p: None, needs="simulated"),
+]
+
+
 def timestamps(plan: Plan) -> None:
     plan.store["skew"] = 0
     for f in ("write", "read"):
@@ -597,7 +604,7 @@ def draw(seed: int, folder: Path, simulate: bool = False) -> Plan:
             feature.switch_on(plan)
     # With a stream of their own, these tables can change while a seed draws the same from all others.
     apart = Random(f"surroundings {seed}")
-    for feature in SURROUNDINGS + ROLES + TIMESTAMPS:
+    for feature in SURROUNDINGS + ROLES + TIMESTAMPS + OF_RUBRICS:
         if apart.random() < feature.chance and feature.fits(plan):
             feature.switch_on(plan)
     if plan.has("right") and not plan.has("usurper endless-election"):

@@ -86,7 +86,8 @@ def perform(binary: str, seed: int, root: Path, keep: bool, simulate: bool) -> R
     plan.write()
     with running(plan) as flags:
         ending = ["--fail-fast"] if plan.has("fail-fast") else []
-        code = execute(binary, plan, ["--simulate"] if plan.has("simulated") else flags + ending)
+        sandbox = ["--isolation", "full"] if plan.has("sandboxed") else []
+        code = execute(binary, plan, ["--simulate", *sandbox] if plan.has("simulated") else flags + ending)
     try:
         results = json.loads((plan.folder / "results.json").read_text())
     except ValueError:

@@ -158,7 +158,7 @@ fn init_writes_workloads_for_the_starter_and_overwrites_nothing() {
         ("lab2-course", "lab2", 6),
         ("quorum", "quorum/lab", 23),
         ("broadcast", "broadcast/lab", 7),
-        ("pubsub", "pubsub/lab", 9),
+        ("pubsub", "pubsub/lab", 10),
     ] {
         let folder = tempfile::tempdir().unwrap();
         let (code, out, _) = run(folder.path(), &format!("init {system} new"));

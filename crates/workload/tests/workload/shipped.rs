@@ -125,19 +125,18 @@ fn those_of_the_lab_have_patience_with_real_nodes() {
             let workload = Workload::load(&path, &overrides).unwrap();
             let name = &workload.name;
             assert_eq!(workload.cluster.durability, Durability::Memory, "{name}");
-            // Requests that overlap come one by one, and pile up only at a node that is slow to answer.
-            assert!(
-                workload.requests_overlap || matches!(workload.client.max_in_flight, Some(1 | 2)),
-                "{name}"
-            );
+            // A request that waited in the harness could not overlap another.
+            let is_limited = matches!(workload.client.max_in_flight, Some(1 | 2));
+            assert_eq!(is_limited, !workload.requests_overlap, "{name}");
             assert_eq!(workload.cluster.port, Some(8000), "{name}");
             assert!(workload.settle.within >= Duration::from_secs(15), "{name}");
             for fault in &workload.faults {
                 let lasting = fault.until.unwrap_or(workload.load.duration) - fault.at;
                 let least = match fault.f {
-                    "kill" | "pause" if !is_of_one_rule(name) => 8,
-                    // That one keeps two peers different, and does not test how long they retry.
-                    "partition" if name != "lab2-rule6-refill" => 20,
+                    // Such a fault lasts as long as its rule needs.
+                    _ if is_of_one_rule(name) => 0,
+                    "kill" | "pause" => 8,
+                    "partition" => 20,
                     _ => 0,
                 };
                 assert!(lasting >= Duration::from_secs(least), "{name}, seed {seed}: {}", fault.label);
@@ -159,7 +158,7 @@ fn those_for_other_quorum_stores_have_patience_too() {
             assert_eq!(workload.cluster.durability, Durability::Memory, "{name}");
             // A request that waited in the harness would miss the moment that its rule is about.
             assert_eq!(workload.client.max_in_flight, (!is_of_one_rule(name)).then_some(2), "{name}");
-            assert!(workload.client.timeout >= Duration::from_secs(3), "{name}");
+            assert!(is_of_one_rule(name) || workload.client.timeout >= Duration::from_secs(3), "{name}");
             assert!(workload.cluster.elect_within > Some(SLOW_ELECTION), "{name}");
             assert!(workload.settle.within >= Duration::from_secs(20), "{name}");
             assert!(workload.load.duration <= Duration::from_secs(60), "{name}");

@@ -63,6 +63,8 @@ class Plan:
 
     def write(self) -> None:
         (self.folder / "notes").mkdir(parents=True)
+        # In the sandbox each node is another user.
+        (self.folder / "notes").chmod(0o777)
         own = self.workload
         if self.has("included"):
             part = {key: value for key, value in own.items() if key.startswith(("load.", "checks.", "fault", "chaos", "director."))}

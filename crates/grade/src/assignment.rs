@@ -17,7 +17,7 @@ pub fn place(file: &Path) -> Option<&Path> {
     file.strip_prefix(STARTER).ok().or(is_handed_out.then_some(file))
 }
 
-/// The path of `file` in the handout, if students get it from the assignment of `rubric`.
+/// The path of `file` in the handout, if students get it from the assignment of `rubric`. Without a starter they may have no handout.
 pub(super) fn in_handout(rubric: &Path, file: &Path) -> Option<PathBuf> {
     let (rubric, file) = (rubric.canonicalize().ok()?, file.canonicalize().ok()?);
     let folder =

@@ -19,7 +19,7 @@
 //!
 //! Only failures caused by the machine are rerun. If a submission could force a rerun, by not responding or by exiting, it
 //! could choose which of its runs count. For the same reason, real time replaces a void simulation only if that
-//! [shows no violation](super::run_unit::shows_violation).
+//! [shows no violation](super::run_unit::is_clean).
 //!
 //! Some violations compare only values of the run itself, so they are proofs on any machine
 //! ([`is_timeless`](checks::Check::is_timeless)): no delay makes a session read an older value. They stay when a run is repeated.
@@ -124,7 +124,9 @@ pub fn judge(item: &RubricItem, attempt: &RunOutcome, number: u32, alone: bool) 
     let undecided = |what: String| {
         let mark = |check: &str| mark(check, Mark::Undecided, &what);
         let checks = item.checks.iter().map(|points| mark(&points.check)).collect();
-        let again = overload.or(crowded).filter(|_| !last).map(str::to_owned);
+        // A node that floods the machine would time out alone too.
+        let has_flooded = attempt.end == RunEnd::TimedOut && is_own_load(attempt);
+        let again = overload.or(crowded).filter(|_| !last && !has_flooded).map(str::to_owned);
         let blame = blame(attempt.end != RunEnd::TimedOut);
         Judgement {
             checks,

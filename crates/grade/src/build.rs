@@ -208,7 +208,7 @@ pub(super) fn tail(file: &mut File) -> io::Result<Vec<String>> {
     Ok(last.iter().map(|line| secrets::mask(line).chars().take(300).collect()).collect())
 }
 
-#[cfg(all(test, target_os = "linux"))]
+#[cfg(test)]
 pub(super) mod tests {
     use std::fs;
 

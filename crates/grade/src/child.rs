@@ -2,7 +2,6 @@
 
 use std::path::Path;
 use std::process::{Child, Command};
-#[cfg(target_os = "linux")]
 use std::sync::atomic::{AtomicU32, Ordering};
 
 use nix::errno::Errno;
@@ -10,7 +9,6 @@ use nix::sys::signal::{Signal, killpg};
 use nix::sys::wait::waitpid;
 use nix::unistd::Pid;
 
-#[cfg(target_os = "linux")]
 use cluster::sandbox::Group;
 use cluster::sandbox::Jail;
 
@@ -47,7 +45,6 @@ pub fn end(child: &mut Child) {
 }
 
 /// Starts the child in a jail, in which `folder` has the same path.
-#[cfg(target_os = "linux")]
 pub fn jail(command: &mut Command, jail: Jail, folder: &Path) {
     use std::os::unix::process::CommandExt as _;
 
@@ -76,7 +73,3 @@ pub fn jail(command: &mut Command, jail: Jail, folder: &Path) {
         command.pre_exec(enter);
     }
 }
-
-/// Not supported on this system.
-#[cfg(not(target_os = "linux"))]
-pub fn jail(_command: &mut Command, _jail: Jail, _folder: &Path) {}

@@ -4,7 +4,7 @@
 //! confirmed the failure by then.
 //! Results are written to the journal before they are used.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::io;
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
@@ -22,7 +22,7 @@ use super::record::{Blame, ClassPart, JournalLine, Mark, UnitId, UnitRecord};
 use super::rubric::Credit;
 use super::run_unit::{self, RunEnd, RunOutcome, Unit};
 use super::schedule::{Agenda, Need, Task};
-use super::score::{ClassScore, is_lost, runs, score};
+use super::score::{ClassScore, costs_points, is_lost, runs, score};
 use super::{decisions, own_lines, supersede};
 use cluster::sandbox;
 use output::{OwnFiles, disk, file};
@@ -81,8 +81,6 @@ struct ClassProgress {
     known: KnownResults,
     /// The submissions that this process has prepared; `None`: refused.
     ready: BTreeMap<String, Option<PreparedSubmission>>,
-    /// The submissions that have made a simulation void. Each further one could take the whole `timeout`.
-    unsimulated: BTreeSet<String>,
     again: Vec<UnitId>,
     /// What the runs of those units have proved all the same.
     proofs: BTreeMap<UnitId, blame::Proofs>,
@@ -100,9 +98,12 @@ impl ClassProgress {
         let is_lost =
             !self.known.units.contains_key(unit) && is_lost(item, &unit.submission, &self.known.units);
         let is_settled = |name: &str| {
-            let mut own = grading.rubric.items.iter().flat_map(|item| runs(item, name, &self.known.units));
-            own.any(|run| run.exit_code.is_none())
-                || score(grading.rubric, &[name.to_owned()], &self.known).submissions[0].has_failed()
+            let mut own = grading
+                .rubric
+                .items
+                .iter()
+                .flat_map(|item| runs(item, name, &self.known.units).map(move |run| (item, run)));
+            own.any(|(item, run)| run.exit_code.is_none() || costs_points(item, run))
         };
         match self.ready.get(&unit.submission) {
             _ if is_lost => Need::NoRun,
@@ -145,7 +146,6 @@ pub fn grade(grading: &Grading<'_>) -> Result<(ClassScore, KnownResults), GradeE
         files,
         known,
         ready: BTreeMap::new(),
-        unsimulated: BTreeSet::new(),
         again: Vec::new(),
         proofs: BTreeMap::new(),
         unconfirmed: BTreeMap::new(),
@@ -379,7 +379,6 @@ fn run_pending(
     let ready = state.lock().ready.get(name).cloned().flatten();
     let (Some(ready), Some(item)) = (ready, grading.item(id)) else { return Ok(()) };
     let (rubric, watch) = (&ready.own(grading.rubric), grading.host);
-    let is_unsimulated = state.lock().unsimulated.contains(name);
     let mut unit = Unit {
         rubric,
         item,
@@ -388,7 +387,7 @@ fn run_pending(
         isolation: grading.isolation,
         hidden: &grading.hidden(),
         own_network: grading.own_network,
-        is_simulated: grading.simulates(id) && !is_unsimulated,
+        is_simulated: grading.simulates(id),
     };
     let above = grading.out.join(names::above_runs(name, item.visible));
     let folder = above.join("runs").join(run_unit::folder_name(id));
@@ -401,12 +400,13 @@ fn run_pending(
         })
     };
     let mut attempt = run(&unit)?;
-    if unit.is_simulated && attempt.end != RunEnd::Interrupted && attempt.is_void() {
-        state.lock().unsimulated.insert(name.clone());
-        if !run_unit::shows_violation(item, &folder) {
-            unit.is_simulated = false;
-            attempt = run(&unit)?;
-        }
+    if unit.is_simulated
+        && attempt.end != RunEnd::Interrupted
+        && attempt.is_void()
+        && run_unit::is_clean(item, &folder)
+    {
+        unit.is_simulated = false;
+        attempt = run(&unit)?;
     }
     if attempt.end == RunEnd::Interrupted {
         return Ok(());
@@ -420,13 +420,10 @@ fn run_pending(
     run_unit::remove_copies(&left)
         .map_err(|source| GradeError::Io { what: format!("cannot tidy up {}", left.display()), source })?;
     let is_alone = attempts > 1 || grading.jobs == 1;
-    // Some mutants flood the machine, and would do so alone for each of their runs.
-    let number = if grading.unchanged.is_some_and(|it| it != name) { ATTEMPTS } else { attempts };
-    let mut judgement = blame::judge(item, &attempt, number, is_alone);
+    let mut judgement = blame::judge(item, &attempt, attempts, is_alone);
     state.lock().proofs.remove(id).unwrap_or_default().add_to(&mut judgement);
     let Judgement { checks, unscored, blame, why, mut log, again, proofs } = judgement;
     let own_lines = own_lines::of_run(&left, &ready.dir, &checks, &mut log);
-    own_lines::shorten_paths(&left, &mut log);
     let failures = attempt.results.as_ref().map_or(&[][..], |results| &results.failures);
     let hit_limit = failures.iter().any(|failure| failure.limit.is_some());
     let record = UnitRecord {

@@ -42,6 +42,7 @@ fn parse(text: &str, rubric: &Rubric, submissions: &[String]) -> Result<Vec<Deci
             list(&Decision::HEADINGS, "and")
         ));
     };
+    let of = columns(header, &["of"]).next();
     let mut all: Vec<Decision> = Vec::new();
     for row @ Row { line, .. } in rows {
         let cells = places.map(|place| place.map_or("", |place| row.text(place)));
@@ -50,7 +51,7 @@ fn parse(text: &str, rubric: &Rubric, submissions: &[String]) -> Result<Vec<Deci
                 "line {line} has more cells than headings; expected quotes around a cell with `{separator}`"
             ));
         }
-        let of = columns(header, &["of"]).next().and_then(|place| points(row.text(place)));
+        let of = of.and_then(|place| points(row.text(place)));
         let Some(new) =
             decision(cells, of, rubric, submissions).map_err(|why| format!("line {line}: {why}"))?
         else {

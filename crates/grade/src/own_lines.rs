@@ -23,8 +23,24 @@ static PLACE: LazyLock<Regex> = LazyLock::new(|| {
 });
 
 /// The lines of the submission in `code` that the errors of the run in `folder` name. If it did not run and `log` is empty, that gets
-/// the end of the log that has them.
+/// the end of the log that has them. `log` loses the way to a node's copy of the submission, which is the grader's own.
 pub fn of_run(folder: &Path, code: &Path, checks: &[CheckMark], log: &mut Vec<String>) -> Vec<String> {
+    let lines = find(folder, code, checks, log);
+    let nodes = format!("{}/", folder.join("nodes").display());
+    for line in log {
+        let mut parts = line.split(&nodes);
+        let first = parts.next().into_iter();
+        *line = first
+            .chain(
+                parts
+                    .map(|part| part.split_once('/').map_or(part, |(_, rest)| rest.trim_start_matches("./"))),
+            )
+            .collect();
+    }
+    lines
+}
+
+fn find(folder: &Path, code: &Path, checks: &[CheckMark], log: &mut Vec<String>) -> Vec<String> {
     if checks.iter().all(|check| check.mark == Mark::Passed) {
         return Vec::new();
     }
@@ -51,13 +67,6 @@ pub fn of_run(folder: &Path, code: &Path, checks: &[CheckMark], log: &mut Vec<St
         }
     }
     Vec::new()
-}
-
-/// Leaves out the way to a node's copy of the submission, which is the grader's own.
-pub fn shorten_paths(folder: &Path, log: &mut [String]) {
-    let copy = format!(r"{}/[^/]+/(\./)*", regex::escape(&folder.join("nodes").to_string_lossy()));
-    let Ok(copy) = Regex::new(&copy) else { return };
-    log.iter_mut().for_each(|line| *line = copy.replace_all(line, "").into_owned());
 }
 
 /// The last lines of standard error in a node's log.

@@ -214,7 +214,7 @@ pub fn cannot_start(rubric: &Rubric, dir: &Path) -> Result<Option<String>, Strin
     Ok(None)
 }
 
-#[cfg(all(test, target_os = "linux"))]
+#[cfg(test)]
 mod tests {
     use super::*;
     use crate::build::tests::rules;

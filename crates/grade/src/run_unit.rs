@@ -59,7 +59,7 @@ impl Unit<'_> {
     }
 
     /// Shell commands that repeat the run in the folder of a student's program. They name no file of this machine, and
-    /// carry the workload with them unless it is built in or handed out. Limits need Linux, so they are only set `with_limits`.
+    /// carry the workload with them unless it is built in or handed out. Limits are only set `with_limits`.
     ///
     /// # Errors
     /// The workload or its protocol cannot be read.
@@ -149,12 +149,18 @@ impl RunOutcome {
     }
 }
 
-/// Whether the history of the unfinished run in `folder` already violates a check of `item`.
-pub fn shows_violation(item: &RubricItem, folder: &Path) -> bool {
-    let history = run_folder(folder).and_then(|run| reader::read(&run.join("history.jsonl")).ok());
-    history.is_some_and(|history| {
-        let mut checks = item.checks.iter().filter_map(|it| checks::find(&it.check));
-        checks.any(|check| check.check(&history).verdict == Verdict::Invalid)
+/// Whether the unfinished run in `folder` is known to have violated no check of `item` so far. An instructor's own checker needs a whole run.
+pub fn is_clean(item: &RubricItem, folder: &Path) -> bool {
+    let file = run_folder(folder).map(|run| run.join("history.jsonl"));
+    let Some(file) = file.filter(|file| file.metadata().is_ok_and(|about| about.len() > 0)) else {
+        return true;
+    };
+    reader::read(&file).is_ok_and(|history| {
+        let passes = |name: &str| match checks::find(name) {
+            Some(check) => check.check(&history).verdict != Verdict::Invalid,
+            None => history.ops.is_empty(),
+        };
+        item.checks.iter().all(|it| passes(&it.check))
     })
 }
 
@@ -283,6 +289,17 @@ mod tests {
             flags(1)
         );
         assert_eq!(unit(1).rerun(false).unwrap(), expected);
+        // A handout has the workloads of its assignment.
+        for name in ["starter", "workloads"] {
+            fs::create_dir(folder.path().join(name)).unwrap();
+        }
+        fs::write(folder.path().join("workloads/given.toml"), format!("# Changed\n{shipped}")).unwrap();
+        let path = folder.path().join("rubric.toml");
+        fs::write(&path, fs::read_to_string(&path).unwrap().replace("copy.toml", "workloads/given.toml"))
+            .unwrap();
+        let handed_out = crate::parse::read(&path).unwrap_or_else(|error| panic!("{error}"));
+        let given = Unit { rubric: &handed_out, item: &handed_out.items[0], ..unit(0) }.rerun(false).unwrap();
+        assert!(given.starts_with("make all\nharness run workloads/given.toml --node"), "{given}");
         for file in ["talk.toml", "own.toml"] {
             fs::remove_file(folder.path().join(file)).unwrap();
             assert!(unit(1).rerun(false).unwrap_err().to_string().contains(file));

@@ -128,13 +128,14 @@ impl ItemScore {
 }
 
 impl SubmissionScore {
-    /// What a student may see of it, and the rest.
+    /// What a student may see of it, and the rest. Points by hand belong to the total, which she sees only without hidden items.
     pub fn by_visibility(&self) -> [SubmissionScore; 2] {
+        let sees_total = self.items.iter().all(|item| item.visible);
         [true, false].map(|visible| SubmissionScore {
             items: self.items.iter().filter(|item| item.visible == visible).cloned().collect(),
             name: self.name.clone(),
             refused: self.refused.clone(),
-            added: if visible { self.added.clone() } else { Vec::new() },
+            added: if visible && sees_total { self.added.clone() } else { Vec::new() },
             lapsed: Vec::new(),
         })
     }
@@ -281,6 +282,12 @@ pub fn is_lost(item: &RubricItem, submission: &str, units: &BTreeMap<UnitId, Uni
         marks.any(|mark| mark.check == wanted.check && mark.mark == Mark::Failed)
     };
     item.credit == Credit::AllOrNothing && item.checks.iter().all(has_failed)
+}
+
+/// Whether a run of `item` has failed a check that is worth something.
+pub fn costs_points(item: &RubricItem, run: &UnitRecord) -> bool {
+    let mut failed = run.checks.iter().filter(|mark| mark.mark == Mark::Failed);
+    failed.any(|mark| item.checks.iter().any(|wanted| wanted.check == mark.check && wanted.points > 0.0))
 }
 
 fn points(score: &CheckScore, credit: Credit) -> Option<f64> {

@@ -190,11 +190,6 @@ fn grade(
     out: &Path,
 ) -> Done {
     let began = Instant::now();
-    if cfg!(not(target_os = "linux")) {
-        return Err(broken(
-            "grading needs Linux, because submissions cannot be limited or isolated on this system; use a Linux container or virtual machine",
-        ));
-    }
     let mut theirs = vec![args.rubric.clone()];
     theirs.extend(args.roster.clone());
     theirs.extend(rubric.items.iter().flat_map(RubricItem::files).cloned());
@@ -232,7 +227,6 @@ fn grade(
         )));
     }
     // Each run would be in a user namespace, which the test above was not.
-    #[cfg(target_os = "linux")]
     if own_network
         && nix::unistd::geteuid().is_root()
         && !network::machine::is_privileged().map_err(broken)?
@@ -287,7 +281,8 @@ fn grade(
         GradeError::Output(error) => not_written(error),
         error => broken(error),
     })?;
-    if is_late() && !interrupt.asked() {
+    let mut checks = class.0.submissions.iter().flat_map(|it| &it.items).flat_map(|item| &item.checks);
+    if is_late() && !interrupt.asked() && checks.any(|check| check.missing > 0) {
         eprintln!("note: --time-limit has ended the grading; the same command continues from there");
     }
     Ok((!interrupt.asked()).then_some(class))

@@ -67,7 +67,6 @@ struct Done {
     kept: usize,
     /// Why earlier results were superseded.
     why: Vec<String>,
-    interrupted: bool,
 }
 
 impl Done {
@@ -132,7 +131,7 @@ impl Lab {
         grade(&grading).unwrap_or_else(|error| panic!("{error}"));
         let known = KnownResults::read(&out.join(crate::journal::JOURNAL)).unwrap();
         let units = known.units.into_values().collect();
-        Done { units, kept: kept.into_inner(), why: why.into_inner(), interrupted: stop() }
+        Done { units, kept: kept.into_inner(), why: why.into_inner() }
     }
 
     /// The content of a file of the output folder.
@@ -275,8 +274,8 @@ fn an_interrupted_unit_has_no_result() {
     let looks = AtomicUsize::new(0);
     let bob_runs = || lab.begun("bob-one-1") == 1 && looks.fetch_add(1, Ordering::Relaxed) > 0;
     let done = lab.grade(1, &bob_runs);
-    assert!(done.interrupted);
-    assert_eq!((done.units.len(), done.undecided()), (2, 0));
+    assert_eq!(Vec::from_iter(done.units.iter().map(|it| it.unit.submission.as_str())), ["ada", "ada"]);
+    assert_eq!((lab.begun("bob-one-1"), lab.begun("bob-two-1"), done.undecided()), (1, 0, 0));
 }
 
 #[test]

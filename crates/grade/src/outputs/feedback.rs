@@ -37,9 +37,9 @@ pub fn page(rubric: &Rubric, scored: &SubmissionScore, known: &KnownResults) -> 
 }
 
 /// What a person has decided, with the reasons.
-pub(super) fn by_hand(scored: &SubmissionScore) -> Vec<String> {
+pub(super) fn by_hand(items: &[ItemScore], added: &[(f64, String)]) -> Vec<String> {
     let noted = |what: String, note: &str| if note.is_empty() { what } else { format!("{what} ({note})") };
-    let decided = scored.items.iter().flat_map(|item| {
+    let decided = items.iter().flat_map(|item| {
         item.checks.iter().filter_map(|check| {
             let (points, note) = check.points.zip(check.by_hand.as_deref())?;
             Some(noted(
@@ -48,7 +48,7 @@ pub(super) fn by_hand(scored: &SubmissionScore) -> Vec<String> {
             ))
         })
     });
-    let added = scored.added.iter().map(|(points, note)| {
+    let added = added.iter().map(|(points, note)| {
         noted(format!("{} {}", show(points.abs()), if *points < 0.0 { "taken away" } else { "added" }), note)
     });
     decided.chain(added).collect()
@@ -56,9 +56,7 @@ pub(super) fn by_hand(scored: &SubmissionScore) -> Vec<String> {
 
 fn document(rubric: &Rubric, scored: &SubmissionScore, known: &KnownResults, form: Form) -> Doc {
     let [visible, hidden] = scored.by_visibility();
-    // Points by hand belong to the total, which a student with hidden items does not see.
-    let counted = if hidden.items.is_empty() { visible.added.clone() } else { Vec::new() };
-    let (points, of) = SubmissionScore { added: counted, ..visible.clone() }.points();
+    let (points, of) = visible.points();
     let shown = Vec::from_iter(&visible.items);
     let open = shown.iter().flat_map(|item| &item.checks).filter(|check| check.points.is_none());
     let open: f64 = open.map(|check| check.of).sum();
@@ -71,7 +69,7 @@ fn document(rubric: &Rubric, scored: &SubmissionScore, known: &KnownResults, for
         + paragraph(
             painted(Paint::Strong, format!("{} of {} points{scope}.", show(points), show(of))) + open + more,
         );
-    out += introduced(&format!("{BY_HAND}:"), list(by_hand(&visible)));
+    out += introduced(&format!("{BY_HAND}:"), list(by_hand(&visible.items, &scored.added)));
     let prepared = known.prepared.get(&scored.name);
     out += introduced("What was assumed about your files:", list(prepared.iter().flat_map(|it| &it.assumed)));
     if let Some(why) = &scored.refused {

@@ -15,7 +15,7 @@ enum Fate {
 
 fn fate(scored: &SubmissionScore) -> Fate {
     match () {
-        () if scored.has_failed() || scored.refused.is_some() => Fate::Lost,
+        () if scored.has_failed() => Fate::Lost,
         () if scored.has_all_points() => Fate::Free,
         () if scored.items.iter().flat_map(|item| &item.checks).any(|check| check.undecided > 0) => {
             Fate::Undecided

@@ -133,7 +133,7 @@ pub(super) fn remarks(class: &ClassScore) -> Doc {
     let (mut unscored, mut review, mut decided) = (Vec::new(), Vec::new(), Vec::new());
     for scored in &class.submissions {
         let line = |text: &str| format!("{}: {text}", scored.name);
-        decided.extend(by_hand(scored).iter().map(|what| line(what)));
+        decided.extend(by_hand(&scored.items, &scored.added).iter().map(|what| line(what)));
         decided.extend(
             scored.lapsed.iter().map(|what| line(&format!("{what} needs no review, so its row is not used"))),
         );

@@ -133,9 +133,9 @@ fn those_of_the_lab_have_patience_with_real_nodes() {
             for fault in &workload.faults {
                 let lasting = fault.until.unwrap_or(workload.load.duration) - fault.at;
                 let least = match fault.f {
-                    // Such a fault lasts as long as its rule needs.
-                    _ if is_of_one_rule(name) => 0,
-                    "kill" | "pause" => 8,
+                    "kill" | "pause" if !is_of_one_rule(name) => 8,
+                    // It outlasts a node's retries. A cut in one direction only arranges who misses a write.
+                    "partition" if fault.label.contains('→') => 5,
                     "partition" => 20,
                     _ => 0,
                 };
@@ -158,7 +158,9 @@ fn those_for_other_quorum_stores_have_patience_too() {
             assert_eq!(workload.cluster.durability, Durability::Memory, "{name}");
             // A request that waited in the harness would miss the moment that its rule is about.
             assert_eq!(workload.client.max_in_flight, (!is_of_one_rule(name)).then_some(2), "{name}");
-            assert!(is_of_one_rule(name) || workload.client.timeout >= Duration::from_secs(3), "{name}");
+            // Rule 4 forbids waiting for a silent peer, which only a timeout shorter than that wait can show.
+            let least = Duration::from_millis(if name.ends_with("rule4-serve") { 700 } else { 3000 });
+            assert!(workload.client.timeout >= least, "{name}");
             assert!(workload.cluster.elect_within > Some(SLOW_ELECTION), "{name}");
             assert!(workload.settle.within >= Duration::from_secs(20), "{name}");
             assert!(workload.load.duration <= Duration::from_secs(60), "{name}");

@@ -1,13 +1,15 @@
-//! Finds the commit that is being built, for `--version` and for results. It reads Git's files, because `cargo install --git`
-//! works without the `git` program.
+//! Lists the pages of the manual, and finds the commit that is being built, for `--version` and for results. It reads Git's files,
+//! because `cargo install --git` works without the `git` program.
 
+use std::fmt::Write as _;
 use std::fs;
+use std::io;
 use std::path::{Path, PathBuf};
 
 /// `git archive` replaces this text with the commit (see `.gitattributes`).
 const OF_ARCHIVE: &str = "$Format:%H$";
 
-fn main() {
+fn main() -> io::Result<()> {
     println!("cargo::rerun-if-changed=build.rs");
     let found = [Some(OF_ARCHIVE.to_owned()), of_package(), of_checkout()];
     let is_hash = |text: &String| text.len() >= 40 && text.bytes().all(|byte| byte.is_ascii_hexdigit());
@@ -22,6 +24,28 @@ fn main() {
             println!("cargo::rustc-env=HARNESS_VERSION={version} (unknown commit)");
         }
     }
+    list_pages()
+}
+
+/// Writes the name, the title and the text of each page that the table of contents has, for `src/cli/manual.rs`.
+fn list_pages() -> io::Result<()> {
+    let mut list = String::new();
+    for line in read(Path::new("docs/SUMMARY.md")).ok_or(io::ErrorKind::NotFound)?.lines() {
+        let Some((title, file)) =
+            line.split_once('[').and_then(|(_, link)| link.strip_suffix(')')?.split_once("]("))
+        else {
+            continue;
+        };
+        let name = file.rsplit('/').next().unwrap_or(file).trim_end_matches(".md");
+        let _ = write!(
+            list,
+            r#"({name:?}, {title:?}, include_str!(concat!(env!("CARGO_MANIFEST_DIR"), "/docs/{file}"))),"#
+        );
+    }
+    fs::write(
+        Path::new(&std::env::var_os("OUT_DIR").unwrap_or_default()).join("pages.rs"),
+        format!("&[{list}]"),
+    )
 }
 
 /// The commit that `cargo package` has noted.

@@ -76,7 +76,6 @@ fn main() {
             compare(name, unit, measure, &ways_of_datagrams, &plan);
         }
     }
-    #[cfg(target_os = "linux")]
     if wanted("relay") {
         relay(&plan);
     }
@@ -257,7 +256,6 @@ fn compare(name: &str, unit: &str, measure: Measure, ways: &Ways, plan: &Plan) {
     );
 }
 
-#[cfg(target_os = "linux")]
 fn relay(plan: &Plan) {
     use network::machine::{self, Wiring};
     const PORTS: [u16; 2] = [8000, 9000];

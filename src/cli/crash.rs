@@ -103,13 +103,13 @@ fn perform(args: &CrashArgs, workload: &Workload) -> Exit {
     }
     if args.errors && !is_recordable {
         return Err(usage(
-            "--errors cannot be tried where each state takes a whole run (docs/guides/crash-points.md); the fault `disk` can",
+            "--errors cannot be tried where each state takes a whole run (`harness manual crash-points`); the fault `disk` can",
         ));
     }
     let of_one_node = [(args.run.is_some(), "--run"), (workload.cluster.may_lose_tail, "`may-lose-tail`")];
     if let Some((_, what)) = of_one_node.iter().find(|(is_given, _)| *is_given && !is_recordable) {
         return Err(usage(format!(
-            "{what} needs a single node without isolation, whose states are built from one record (docs/guides/crash-points.md)"
+            "{what} needs a single node without isolation, whose states are built from one record (`harness manual crash-points`)"
         )));
     }
     let subject = match args.run.as_ref().zip(args.check.as_ref()) {

@@ -10,13 +10,13 @@ pub(super) const GROUPS: [(&str, &[&str]); 6] = [
     ("Search for rare bugs", &["hunt", "crash"]),
     ("Teach and learn", &["grade", "glomers", "maelstrom"]),
     ("Recorded histories", &["check", "convert"]),
-    ("Tools", &["node", "client", "selftest", "schema", "completions", "man"]),
+    ("Tools", &["manual", "doctor", "node", "client", "selftest", "schema", "completions", "man"]),
 ];
 
 /// It comes last, where a small terminal still shows it.
 const BEGINNING: &str = "  harness run outage      test the bundled store while one of its nodes is down
   harness init lab2       write a starter node, and the tests that it must pass
-  harness run --help      show the flags of a command";
+  harness manual          list the pages of the manual";
 
 /// The columns before what a command does.
 const MARGIN: usize = 15;

@@ -13,7 +13,7 @@ use run::options::Options;
 use workload::Workload;
 
 pub(super) const NEEDS: &[Capability] = &[Capability::Sandbox];
-pub(super) const ACCEPT: &str = "--isolation auto accepts that risk";
+pub(super) const ACCEPT: &str = "`harness doctor` says what mends it, and --isolation auto accepts that risk";
 
 #[derive(Args, Clone, Debug, Default)]
 pub struct IsolationArgs {

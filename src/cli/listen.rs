@@ -38,16 +38,12 @@ pub(super) fn announce(url: &str) {
 
 /// Opens a page if somebody sits at a desktop, discarding the opener's output.
 pub(super) fn open(url: &str) {
-    let program = match () {
-        () if !std::io::stdout().is_terminal() => return,
-        () if cfg!(target_os = "macos") => "open",
-        () if ["DISPLAY", "WAYLAND_DISPLAY"].into_iter().any(|name| std::env::var_os(name).is_some()) => {
-            "xdg-open"
-        }
-        () => return,
-    };
+    let has_desktop = ["DISPLAY", "WAYLAND_DISPLAY"].into_iter().any(|name| std::env::var_os(name).is_some());
+    if !(has_desktop && std::io::stdout().is_terminal()) {
+        return;
+    }
     // If this fails, the user can open the printed URL.
-    let _ = Command::new(program)
+    let _ = Command::new("xdg-open")
         .arg(url)
         // Otherwise Ctrl-C would also end a browser that this starts.
         .process_group(0)

@@ -1,50 +1,58 @@
-//! `harness completions` and `harness man`: what shells and `man` need to know of the command line.
-
-use std::io;
-use std::path::PathBuf;
-
-use clap_complete::Shell;
+//! `harness manual`: the pages of `docs/`, which an installed binary has nowhere else.
 
 use super::EXIT_VALID;
-use super::exit::{Exit, broken};
-use super::run::print;
-use output::OwnFiles;
+use super::exit::{Exit, usage};
+use super::run::print_exactly;
+use config::did_you_mean;
 
-/// Print the script that completes commands and flags in a shell
+/// The name, the title and the text of each page, in the order of the book.
+static PAGES: &[(&str, &str, &str)] = include!(concat!(env!("OUT_DIR"), "/pages.rs"));
+
+/// Print a page of the manual, or list the pages
 #[derive(clap::Args, Debug)]
-pub struct CompletionsArgs {
-    #[arg(value_enum)]
-    shell: Shell,
+pub struct ManualArgs {
+    /// Its name, such as first-lab, or a link to it as another page has it
+    #[arg(value_name = "PAGE")]
+    page: Option<String>,
 }
 
-/// Write a man page for each command
-#[derive(clap::Args, Debug)]
-pub struct ManArgs {
-    /// The folder for the pages, such as ~/.local/share/man/man1
-    #[arg(value_name = "DIR")]
-    folder: PathBuf,
-}
-
-pub fn completions(args: &CompletionsArgs, mut command: clap::Command) -> Exit {
-    // The generator panics if it cannot write, as when the reader has closed the pipe.
-    let mut script = Vec::new();
-    clap_complete::generate(args.shell, &mut command, "harness", &mut script);
-    print(&String::from_utf8_lossy(&script));
+pub fn main(args: &ManualArgs) -> Exit {
+    match &args.page {
+        Some(link) => print_exactly(page(link).map_err(usage)?),
+        None => {
+            let rows: String = PAGES.iter().map(|(name, title, _)| format!("{name:<24}{title}\n")).collect();
+            print_exactly(&format!("{rows}\n`harness manual NAME` prints one.\n"));
+        }
+    }
     Ok(EXIT_VALID)
 }
 
-pub fn man(ManArgs { folder }: &ManArgs, command: clap::Command) -> Exit {
-    let mut command = command.disable_help_subcommand(true);
-    command.build();
-    let written = write_pages(&command, &mut OwnFiles::of(folder));
-    written.map(|()| EXIT_VALID).map_err(|error| broken(format!("cannot write the pages: {error}")))
+/// The text of the page that `link` leads to: `faults`, or `../reference/faults.md#kills`.
+pub(super) fn page(link: &str) -> Result<&'static str, String> {
+    let file = link.split('#').next().and_then(|path| path.rsplit('/').next()).unwrap_or(link);
+    let wanted = file.trim_end_matches(".md");
+    PAGES.iter().find(|(name, ..)| name.eq_ignore_ascii_case(wanted)).map(|(.., text)| *text).ok_or_else(
+        || {
+            let hint =
+                did_you_mean(wanted, PAGES.iter().map(|(name, ..)| *name), "`harness manual` lists them");
+            format!("the manual has no page `{}`; {hint}", wanted.escape_debug())
+        },
+    )
 }
 
-/// Writes the page of `command`, and those of its subcommands.
-fn write_pages(command: &clap::Command, files: &mut OwnFiles) -> io::Result<()> {
-    let (page, mut text) = (clap_mangen::Man::new(command.clone()), Vec::new());
-    page.render(&mut text)?;
-    let name = PathBuf::from(page.get_filename());
-    files.write(&name, &String::from_utf8_lossy(&text))?;
-    command.get_subcommands().filter(|it| !it.is_hide_set()).try_for_each(|it| write_pages(it, files))
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn each_page_is_found_by_its_name_and_by_a_link() {
+        for (name, _, text) in PAGES {
+            assert_eq!([page(name), page(&format!("../guides/{name}.md#part"))], [Ok(*text), Ok(*text)]);
+        }
+        assert!(page("first-lab").unwrap().contains("harness init lab2"));
+        assert_eq!(
+            page("fist-lab").unwrap_err(),
+            "the manual has no page `fist-lab`; did you mean `first-lab`?"
+        );
+    }
 }

@@ -5,6 +5,7 @@ mod check;
 mod client;
 mod convert;
 mod crash;
+mod doctor;
 mod exit;
 mod explain;
 mod grade;
@@ -27,6 +28,7 @@ mod run;
 mod schema;
 pub mod selftest;
 mod serve;
+mod shells;
 mod shrink;
 mod simulate;
 mod trace;
@@ -79,8 +81,11 @@ enum Command {
     Selftest(selftest::SelftestArgs),
     Node(node::NodeArgs),
     Client(client::ClientArgs),
-    Completions(manual::CompletionsArgs),
-    Man(manual::ManArgs),
+    Manual(manual::ManualArgs),
+    /// Show what this machine allows, and how to mend what it lacks
+    Doctor,
+    Completions(shells::CompletionsArgs),
+    Man(shells::ManArgs),
     /// Supervise the processes of a run; started by the harness itself
     #[command(hide = true)]
     Warden,
@@ -167,8 +172,10 @@ fn perform(command: Command) -> exit::Exit {
         Command::Schema(args) => schema::main(args),
         Command::Node(args) => Ok(node::main(args)),
         Command::Client(args) => Ok(client::main(args)),
-        Command::Completions(args) => manual::completions(&args, self::command()),
-        Command::Man(args) => manual::man(&args, self::command()),
+        Command::Manual(args) => manual::main(&args),
+        Command::Doctor => doctor::main(),
+        Command::Completions(args) => shells::completions(&args, self::command()),
+        Command::Man(args) => shells::man(&args, self::command()),
         Command::Replay(args) => replay::main(&args),
         Command::Simulator => simulate::simulator(),
         Command::Simulated { folder, file, sandbox, hidden } => {

@@ -103,15 +103,9 @@ fn tolerates_all_faults(flags: &str) {
         let table =
             std::fs::read_to_string(lab.folder().join(format!("nodes/{node}/etc/peers.json"))).unwrap();
         let table: Json = serde_json::from_str(&table).unwrap();
-        if cfg!(target_os = "linux") {
-            let hosts: Vec<&str> = table["nodes"]
-                .as_array()
-                .unwrap()
-                .iter()
-                .map(|node| node["host"].as_str().unwrap())
-                .collect();
-            assert_eq!(hosts, ["10.0.0.1", "10.0.0.2", "10.0.0.3"]);
-        }
+        let hosts: Vec<&str> =
+            table["nodes"].as_array().unwrap().iter().map(|node| node["host"].as_str().unwrap()).collect();
+        assert_eq!(hosts, ["10.0.0.1", "10.0.0.2", "10.0.0.3"]);
     }
 }
 

@@ -36,7 +36,6 @@ fn a_fixed_leader_promises_no_election() {
 }
 
 /// Makes close_range(2) fail for the program and all that it starts, as on Linux before 5.9.
-#[cfg(target_os = "linux")]
 fn without_close_range(command: &mut Command) {
     use std::os::unix::process::CommandExt as _;
 
@@ -58,7 +57,6 @@ fn without_close_range(command: &mut Command) {
     };
 }
 
-#[cfg(target_os = "linux")]
 #[test]
 fn a_run_is_the_same_without_close_range() {
     let folder = tempfile::tempdir().unwrap();

@@ -53,3 +53,30 @@ fn messages_and_comments_name_pages_that_exist() {
     }
     report("pages that do not exist:", problems);
 }
+
+/// An installed binary has no `docs/`.
+#[test]
+fn messages_cite_a_page_by_the_command_that_shows_it() {
+    let cited = Regex::new(r"`harness manual ([a-z-]+)`|[ (]docs/\w+/[\w-]+\.md").unwrap();
+    let contents = fs::read_to_string(root().join("docs/SUMMARY.md")).unwrap();
+    let mut problems = Vec::new();
+    for path in
+        ["src", "crates", "workloads"].iter().flat_map(|folder| files(&root().join(folder), &["rs", "toml"]))
+    {
+        let text = fs::read_to_string(&path).unwrap();
+        let shipped = text
+            .split("#[cfg(test)]\nmod tests")
+            .next()
+            .filter(|_| !path.to_string_lossy().contains("/tests"));
+        for line in shipped.unwrap_or_default().lines().filter(|line| !line.trim_start().starts_with("//")) {
+            let is_shown = |name: &str| {
+                ["/", "("].iter().any(|before| contents.contains(&format!("{before}{name}.md)")))
+            };
+            let wrong = cited
+                .captures_iter(line)
+                .filter(|hit| !hit.get(1).is_some_and(|name| is_shown(name.as_str())));
+            problems.extend(wrong.map(|hit| format!("{}: {}", path.display(), &hit[0])));
+        }
+    }
+    report("pages that `harness manual` does not show:", problems);
+}

@@ -25,7 +25,7 @@ const MAY_SPELL: [&str; 11] = [
 ];
 
 /// Places where such a word means something else.
-const OTHER_MEANINGS: [(&str, &str, &str); 17] = [
+const OTHER_MEANINGS: [(&str, &str, &str); 16] = [
     ("src/cli/list.rs", "broadcast", "a folder of workloads"),
     ("crates/tracer/", "write", "a system call"),
     ("crates/tracer/", "open", "a system call"),
@@ -36,7 +36,6 @@ const OTHER_MEANINGS: [(&str, &str, &str); 17] = [
     ("crates/lab/src/tour/", "broadcast", "a bundled system"),
     ("crates/lab/src/openapi.rs", "delete", "a method of HTTP"),
     ("crates/attach/src/", "delete", "a guess at a path or a command of a program"),
-    ("src/cli/listen.rs", "open", "a command of macOS"),
     ("src/cli/run/output.rs", "release", "a profile of Cargo"),
     ("crates/checks/src/downtime.rs", "write", "a noun"),
     ("crates/checks/src/stops.rs", "write", "a noun"),

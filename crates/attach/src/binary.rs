@@ -98,7 +98,7 @@ fn segments(program: &[u8]) -> Option<Vec<Segment>> {
     Some((0..count).filter_map(segment).collect())
 }
 
-#[cfg(all(test, target_arch = "x86_64", target_os = "linux"))]
+#[cfg(all(test, target_arch = "x86_64"))]
 mod tests {
     use super::*;
 

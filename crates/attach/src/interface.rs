@@ -146,7 +146,7 @@ pub(super) fn find(workload: &Workload, system: &Running) -> Result<SupportedPro
     let advice = advice.map_or_else(String::new, |advice| format!(". {advice}"));
     Err(format!(
         "{tries} other writes were tried, but no read returned their values{nearest}. Describe the interface in \
-         a protocol file: docs/reference/protocols.md{advice}"
+         a protocol file: `harness manual protocols`{advice}"
     ))
 }
 

@@ -124,7 +124,7 @@ pub(super) fn find(workload: &Workload, system: &Running) -> Result<SupportedPro
         }
         (None, None) => "no other request was found that publishes a message".to_owned(),
     };
-    Err(format!("{found}. Describe the interface in a protocol file: docs/reference/protocols.md"))
+    Err(format!("{found}. Describe the interface in a protocol file: `harness manual protocols`"))
 }
 
 /// The requests that publish and show a message.

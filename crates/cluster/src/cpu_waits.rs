@@ -7,7 +7,7 @@ use procfs_core::{FromRead as _, process::Schedstat};
 
 use super::process::Pid;
 
-/// How long each thread has been runnable but waiting for a CPU since it was created, by thread id. Empty except on Linux.
+/// How long each thread has been runnable but waiting for a CPU since it was created, by thread id.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct CpuWaits(BTreeMap<Pid, Duration>);
 

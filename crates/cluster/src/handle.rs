@@ -292,7 +292,7 @@ impl Cluster {
     }
 
     /// Whether the node will do nothing for `within` unless it receives a message: none of its threads is running,
-    /// runnable, waiting for a disk, or sleeping with a timeout below `within`. Timeouts are visible on Linux only.
+    /// runnable, waiting for a disk, or sleeping with a timeout below `within`.
     pub fn is_idle(&self, node: &str, within: Duration) -> bool {
         self.shared.nodes.get(node).is_some_and(|node| self.processes.is_idle(node, within))
     }
@@ -395,7 +395,7 @@ impl Cluster {
         self.shared.nodes.get(node).is_some_and(|node| node.lock().guard)
     }
 
-    /// Whether the node is waiting for its standard input. Visible on Linux only.
+    /// Whether the node is waiting for its standard input.
     pub fn reads_input(&self, node: &str) -> bool {
         self.processes(node).iter().any(|process| sleepers::reads_input(process.pid))
     }

@@ -222,12 +222,9 @@ mod tests {
             let error = allocate(2, Some(ports[0])).unwrap_err().to_string();
             assert!(error.starts_with(&format!("port {taken} is taken by ")), "{error}");
             assert!(error.ends_with("--set cluster.port=0"), "{error}");
-            #[cfg(target_os = "linux")]
-            {
-                let name = std::fs::read_to_string("/proc/self/comm").unwrap();
-                let holder = format!("{} (pid {})", name.trim(), std::process::id());
-                assert!(error.contains(&holder), "{error}");
-            }
+            let name = std::fs::read_to_string("/proc/self/comm").unwrap();
+            let holder = format!("{} (pid {})", name.trim(), std::process::id());
+            assert!(error.contains(&holder), "{error}");
             drop(listener);
         }
     }
@@ -259,7 +256,6 @@ mod tests {
     }
 
     #[test]
-    #[cfg(target_os = "linux")]
     #[ignore = "slow tier: needs network namespaces"]
     fn a_port_claimed_in_one_network_namespace_is_free_in_another() {
         use std::os::unix::process::CommandExt as _;

@@ -1,11 +1,8 @@
 //! The process table: parents, groups and states of processes.
-//!
-//! Read from `/proc` on Linux and from `ps` elsewhere, which shows neither environments nor start times.
 
 use std::collections::{HashMap, HashSet};
 use std::time::Duration;
 
-#[cfg(target_os = "linux")]
 use procfs_core::{FromRead as _, process::Stat};
 
 pub(crate) type Pid = libc::pid_t;
@@ -53,14 +50,12 @@ impl ProcessTable {
 
 /// Lists all processes. Not an atomic snapshot: processes can start and end while it is read, so callers that
 /// kill processes must repeat until none is left.
-#[cfg(target_os = "linux")]
 pub(crate) fn table() -> Vec<Process> {
     let Ok(entries) = std::fs::read_dir("/proc") else { return Vec::new() };
     let pids = entries.flatten().filter_map(|entry| entry.file_name().to_str()?.parse::<Pid>().ok());
     pids.filter_map(lookup).collect()
 }
 
-#[cfg(target_os = "linux")]
 pub(crate) fn lookup(pid: Pid) -> Option<Process> {
     read_stat(format!("/proc/{pid}/stat"))
 }
@@ -70,42 +65,30 @@ pub(crate) fn lookup(pid: Pid) -> Option<Process> {
 /// One thread in state `T` is sufficient. The thread that handles SIGSTOP first tells all others to stop (signal(7);
 /// do_signal_stop in the kernel), and they stop before their next user-mode instruction. On a busy machine they may not
 /// get a CPU to do so until after the stop has ended, and are shown as `R` until then.
-#[cfg(target_os = "linux")]
 pub(crate) fn is_still(process: &Process) -> bool {
     threads_are_still(&threads(process.pid))
 }
 
 /// Whether a thread of a process is running, runnable or waiting for a disk.
-#[cfg(target_os = "linux")]
 pub(crate) fn is_busy(process: &Process) -> bool {
     threads(process.pid).iter().any(|thread| matches!(thread.state, 'R' | 'D'))
 }
 
-/// Whether a process is running, runnable or waiting for a disk.
-#[cfg(not(target_os = "linux"))]
-pub(crate) fn is_busy(process: &Process) -> bool {
-    matches!(process.state, 'R' | 'D' | 'U')
-}
-
-#[cfg(target_os = "linux")]
 fn threads(pid: Pid) -> Vec<Process> {
     let Ok(tasks) = std::fs::read_dir(format!("/proc/{pid}/task")) else { return Vec::new() };
     tasks.flatten().filter_map(|task| read_stat(task.path().join("stat"))).collect()
 }
 
-#[cfg(target_os = "linux")]
 fn threads_are_still(threads: &[Process]) -> bool {
     threads.iter().any(|thread| thread.state == 'T') || threads.iter().all(Process::is_still)
 }
 
-#[cfg(target_os = "linux")]
 fn read_stat(path: impl AsRef<std::path::Path>) -> Option<Process> {
     let Stat { pid, ppid: parent, pgrp: group, session, state, .. } = Stat::from_file(path).ok()?;
     Some(Process { pid, parent, group, session, state })
 }
 
 /// Whether the process was started with `RUN_VARIABLE=run` and, if given, `NODE_VARIABLE=node`.
-#[cfg(target_os = "linux")]
 fn is_marked(pid: Pid, run: &str, node: Option<&str>) -> bool {
     let Some(environment) = environment(pid) else { return false };
     let has = |name: &str, value: &str| {
@@ -120,7 +103,6 @@ fn is_marked(pid: Pid, run: &str, node: Option<&str>) -> bool {
 /// The initial environment of a process; `None` if it cannot be read.
 ///
 /// During execve(2) the file can be truncated or empty, so it is read again until it has its full length.
-#[cfg(target_os = "linux")]
 fn environment(pid: Pid) -> Option<Vec<u8>> {
     const LONGEST_EXEC: Duration = Duration::from_secs(1);
     let began = std::time::Instant::now();
@@ -137,41 +119,9 @@ fn environment(pid: Pid) -> Option<Vec<u8>> {
 
 /// Length of a process's environment; `None` for a dead process. During execve(2) its addresses are invalid until `endcode` is set
 /// (proc_pid_stat(5)), and `u64::MAX` is returned.
-#[cfg(target_os = "linux")]
 fn environment_bytes(pid: Pid) -> Option<u64> {
     let stat = Stat::from_file(format!("/proc/{pid}/stat")).ok().filter(|it| !"ZXx".contains(it.state))?;
     Some(if stat.endcode == 0 { u64::MAX } else { stat.env_end?.saturating_sub(stat.env_start?) })
-}
-
-#[cfg(not(target_os = "linux"))]
-pub(crate) fn table() -> Vec<Process> {
-    let listing = std::process::Command::new("ps").args(["-A", "-o", "pid=,ppid=,pgid=,stat="]).output();
-    let Ok(listing) = listing else { return Vec::new() };
-    String::from_utf8_lossy(&listing.stdout).lines().filter_map(parse_ps).collect()
-}
-
-/// Whether a process is stopped or dead.
-#[cfg(not(target_os = "linux"))]
-pub(crate) fn is_still(process: &Process) -> bool {
-    process.is_still()
-}
-
-#[cfg(not(target_os = "linux"))]
-fn is_marked(_pid: Pid, _run: &str, _node: Option<&str>) -> bool {
-    false
-}
-
-/// Parses a line of `ps -o pid=,ppid=,pgid=,stat=`.
-#[cfg(any(test, not(target_os = "linux")))]
-fn parse_ps(line: &str) -> Option<Process> {
-    let mut fields = line.split_ascii_whitespace();
-    Some(Process {
-        pid: fields.next()?.parse().ok()?,
-        parent: fields.next()?.parse().ok()?,
-        group: fields.next()?.parse().ok()?,
-        session: 0,
-        state: fields.next()?.chars().next()?,
-    })
 }
 
 /// Direct children of a process. Cheap if the kernel lists them (CONFIG_PROC_CHILDREN): one read per thread.
@@ -183,7 +133,6 @@ pub(crate) fn children(pid: Pid) -> Vec<Pid> {
 }
 
 /// Like [`children`], but `None` if that is expensive.
-#[cfg(target_os = "linux")]
 pub(crate) fn listed_children(pid: Pid) -> Option<Vec<Pid>> {
     let mut found = Vec::new();
     for task in std::fs::read_dir(format!("/proc/{pid}/task")).ok()?.flatten() {
@@ -193,15 +142,8 @@ pub(crate) fn listed_children(pid: Pid) -> Option<Vec<Pid>> {
     Some(found)
 }
 
-/// Like [`children`], but `None` if that is expensive.
-#[cfg(not(target_os = "linux"))]
-pub(crate) fn listed_children(_pid: Pid) -> Option<Vec<Pid>> {
-    None
-}
-
 /// A process and its descendants, parents first, without reading the whole table. `None`: they cannot be listed, or one has ended
 /// meanwhile.
-#[cfg(target_os = "linux")]
 pub fn family(root: Pid) -> Option<Vec<Process>> {
     let mut found = vec![lookup(root)?];
     let mut next = 0;
@@ -210,11 +152,6 @@ pub fn family(root: Pid) -> Option<Vec<Process>> {
         next += 1;
     }
     Some(found)
-}
-
-#[cfg(not(target_os = "linux"))]
-pub fn family(_root: Pid) -> Option<Vec<Process>> {
-    None
 }
 
 /// All descendants of `roots`, including the roots.
@@ -284,7 +221,6 @@ mod tests {
     use super::*;
 
     #[test]
-    #[cfg(target_os = "linux")]
     fn a_process_is_still_if_one_thread_is_stopped_or_all_are_dead() {
         let threads = |states: &str| -> Vec<Process> {
             states.chars().map(|state| Process { pid: 1, parent: 0, group: 1, session: 1, state }).collect()
@@ -298,7 +234,6 @@ mod tests {
     }
 
     #[test]
-    #[cfg(target_os = "linux")]
     fn a_mark_is_found_during_exec() {
         let again = "exec /bin/sh -c \"$0\" \"$0\"";
         let mut child = std::process::Command::new("/bin/sh")
@@ -312,13 +247,6 @@ mod tests {
         child.kill().unwrap();
         child.wait().unwrap();
         assert_eq!(missed, 0);
-    }
-
-    #[test]
-    fn a_line_of_ps_is_parsed() {
-        let expected = Process { pid: 42, parent: 7, group: 41, session: 0, state: 'S' };
-        assert_eq!(parse_ps("   42  7 41 Ss+"), Some(expected));
-        assert_eq!(parse_ps("PID"), None);
     }
 
     #[test]

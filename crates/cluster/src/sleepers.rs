@@ -2,14 +2,13 @@
 //!
 //! This distinguishes a program that has finished starting from one that will go on in half a minute: the latter has a
 //! thread that sleeps until then. Linux shows the system call in which a thread waits, with its arguments, to
-//! processes that may trace it (proc_pid_syscall(5)). Other systems do not.
+//! processes that may trace it (proc_pid_syscall(5)).
 
 use std::time::Duration;
 
 use super::process::Pid;
 
 /// Threads with timers of their own in the Java and JavaScript runtimes, whatever the program does: their names in /proc.
-#[cfg(target_os = "linux")]
 const RUNTIME_THREADS: [&str; 10] = [
     "C1 CompilerThre",
     "C2 CompilerThre",
@@ -23,15 +22,8 @@ const RUNTIME_THREADS: [&str; 10] = [
     "VM Thread",
 ];
 
-/// Not available on this system.
-#[cfg(not(target_os = "linux"))]
-pub fn longest_sleep(_pid: Pid, _longest: Duration) -> Option<Duration> {
-    None
-}
-
 /// The longest timeout up to `longest` with which a thread of process `pid` is sleeping, except [`RUNTIME_THREADS`]. For a
 /// relative timeout this is the whole duration, not the remaining time.
-#[cfg(target_os = "linux")]
 pub fn longest_sleep(pid: Pid, longest: Duration) -> Option<Duration> {
     use std::os::unix::fs::FileExt as _;
 
@@ -60,14 +52,7 @@ pub fn longest_sleep(pid: Pid, longest: Duration) -> Option<Duration> {
     waits.filter_map(|wait| linux::sleep(&wait, read)).filter(|sleep| *sleep <= longest).max()
 }
 
-/// Not available on this system.
-#[cfg(not(target_os = "linux"))]
-pub fn reads_input(_pid: Pid) -> bool {
-    false
-}
-
 /// Whether a thread of process `pid` is waiting for its standard input.
-#[cfg(target_os = "linux")]
 pub fn reads_input(pid: Pid) -> bool {
     let Ok(tasks) = std::fs::read_dir(format!("/proc/{pid}/task")) else { return false };
     let mut waits =
@@ -76,7 +61,6 @@ pub fn reads_input(pid: Pid) -> bool {
     waits.any(|wait| wait.starts_with(&read))
 }
 
-#[cfg(target_os = "linux")]
 mod linux {
     use std::time::Duration;
 
@@ -129,12 +113,11 @@ mod linux {
 
     /// Whether such a line shows a wait of an event loop.
     pub fn is_epoll(line: &str) -> bool {
-        match line.split_ascii_whitespace().next().and_then(|call| call.parse::<libc::c_long>().ok()) {
-            Some(libc::SYS_epoll_pwait | libc::SYS_epoll_pwait2) => true,
-            #[cfg(target_arch = "x86_64")]
-            Some(libc::SYS_epoll_wait) => true,
-            _ => false,
-        }
+        let call = line.split_ascii_whitespace().next().and_then(|call| call.parse().ok());
+        matches!(
+            call,
+            Some(libc::SYS_epoll_pwait | libc::SYS_epoll_pwait2 | tracer::old_calls::SYS_epoll_wait)
+        )
     }
 
     fn timeout(call: libc::c_long, arguments: &[u64]) -> Option<Timeout> {
@@ -162,18 +145,15 @@ mod linux {
             libc::SYS_epoll_pwait => Timeout::Millis(3),
             libc::SYS_epoll_pwait2 => Timeout::Relative(3, NANOS),
             libc::SYS_rt_sigtimedwait => Timeout::Relative(2, NANOS),
-            #[cfg(target_arch = "x86_64")]
-            libc::SYS_poll => Timeout::Millis(2),
-            #[cfg(target_arch = "x86_64")]
-            libc::SYS_epoll_wait => Timeout::Millis(3),
-            #[cfg(target_arch = "x86_64")]
-            libc::SYS_select => Timeout::Relative(4, 1_000_000),
+            tracer::old_calls::SYS_poll => Timeout::Millis(2),
+            tracer::old_calls::SYS_epoll_wait => Timeout::Millis(3),
+            tracer::old_calls::SYS_select => Timeout::Relative(4, 1_000_000),
             _ => return None,
         })
     }
 }
 
-#[cfg(all(test, target_os = "linux"))]
+#[cfg(test)]
 mod tests {
     use std::process::{Child, Command, Stdio};
     use std::time::Instant;

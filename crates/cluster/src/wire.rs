@@ -70,8 +70,13 @@ pub(crate) fn send(stream: &UnixStream, message: &impl Serialize, fds: &[RawFd])
     if !fds.is_empty() {
         let rights = [ControlMessage::ScmRights(fds)];
         sent = loop {
-            match socket::sendmsg::<()>(stream.as_raw_fd(), &[IoSlice::new(&line)], &rights, NO_SIGPIPE, None)
-            {
+            match socket::sendmsg::<()>(
+                stream.as_raw_fd(),
+                &[IoSlice::new(&line)],
+                &rights,
+                MsgFlags::MSG_NOSIGNAL,
+                None,
+            ) {
                 Err(nix::errno::Errno::EINTR) => {}
                 done => break done?,
             }
@@ -80,17 +85,6 @@ pub(crate) fn send(stream: &UnixStream, message: &impl Serialize, fds: &[RawFd])
     let mut stream = stream;
     stream.write_all(&line[sent..])
 }
-
-#[cfg(target_os = "linux")]
-const NO_SIGPIPE: MsgFlags = MsgFlags::MSG_NOSIGNAL;
-/// On systems without such a flag, the Rust runtime ignores SIGPIPE.
-#[cfg(not(target_os = "linux"))]
-const NO_SIGPIPE: MsgFlags = MsgFlags::empty();
-
-#[cfg(target_os = "linux")]
-const CLOSE_ON_EXEC: MsgFlags = MsgFlags::MSG_CMSG_CLOEXEC;
-#[cfg(not(target_os = "linux"))]
-const CLOSE_ON_EXEC: MsgFlags = MsgFlags::empty();
 
 /// Receives messages and descriptors from a socket.
 #[derive(Debug, Default)]
@@ -105,7 +99,8 @@ impl Inbox {
         let mut chunk = [0_u8; 16 * 1024];
         let mut space = nix::cmsg_space!([RawFd; 8 * STDIO]);
         let mut iov = [IoSliceMut::new(&mut chunk)];
-        let message = socket::recvmsg::<()>(stream.as_raw_fd(), &mut iov, Some(&mut space), CLOSE_ON_EXEC);
+        let message =
+            socket::recvmsg::<()>(stream.as_raw_fd(), &mut iov, Some(&mut space), MsgFlags::MSG_CMSG_CLOEXEC);
         let message = match message {
             Ok(message) => message,
             Err(nix::errno::Errno::EINTR) => return Ok(true),
@@ -120,10 +115,6 @@ impl Inbox {
         }
         let count = message.bytes;
         self.bytes.extend_from_slice(&chunk[..count]);
-        #[cfg(not(target_os = "linux"))]
-        for fd in &self.fds {
-            nix::fcntl::fcntl(fd, nix::fcntl::FcntlArg::F_SETFD(nix::fcntl::FdFlag::FD_CLOEXEC))?;
-        }
         Ok(count > 0)
     }
 

@@ -31,7 +31,6 @@ impl Tool {
     pub(crate) fn command(&self) -> Command {
         let mut command = Command::new(&self.0[0]);
         command.args(&self.0[1..]).stdin(Stdio::null());
-        #[cfg(target_os = "linux")]
         // SAFETY: prctl(2) is async-signal-safe.
         unsafe {
             // With SIGTERM an engine removes what it has half made.

@@ -23,20 +23,14 @@ pub struct Endpoint {
 }
 
 /// How links are distinguished.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Addressing {
     /// Each link has its own address, 127.x.y.z, with the peer's real port number, so nodes can recognise
-    /// each other by port. Needs all of 127.0.0.0/8 on the loopback interface: Linux only.
+    /// each other by port.
+    #[default]
     Loopback,
     /// Each link has its own port on 127.0.0.1.
     Ports,
-}
-
-impl Default for Addressing {
-    /// `Loopback` where the system supports it.
-    fn default() -> Self {
-        if cfg!(target_os = "linux") { Self::Loopback } else { Self::Ports }
-    }
 }
 
 /// What carries TCP between machines.
@@ -218,7 +212,7 @@ pub(super) fn bound(site: &Site) -> io::Result<Socket> {
 }
 
 fn wildcard(port: u16) -> bool {
-    Sockets::default().listening(port, None).is_some_and(|listening| listening.wildcard)
+    Sockets::default().listening(port).is_some_and(|listening| listening.wildcard)
 }
 
 /// Errors: duplicate ids, or duplicate ports among nodes that share their addresses.

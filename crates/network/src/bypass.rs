@@ -10,7 +10,6 @@ use super::state::Core;
 use crate::socket_table::held_by;
 
 /// How often the owner of a socket is searched for: its process may be newer than the process list.
-#[cfg(target_os = "linux")]
 const LOOKS: u8 = 3;
 
 /// Connections from one node to another that do not use its link.
@@ -64,7 +63,7 @@ impl AddressMap {
         let past = from != to && link_of != Some(from);
         let heard = |mut sockets: Sockets| match datagrams {
             true => sockets.receiving(address.port()),
-            false => sockets.listening(address.port(), None),
+            false => sockets.listening(address.port()),
         };
         let open = || link_of.is_some() || heard(Sockets::default()).is_some();
         (past && open()).then(|| self.ids[to].as_str())
@@ -72,7 +71,6 @@ impl AddressMap {
 }
 
 /// Detects connections that bypass the links. Made by [`super::Network::bypass`].
-#[cfg_attr(not(target_os = "linux"), allow(dead_code, reason = "cannot be made there"))]
 pub struct Bypass {
     addresses: AddressMap,
     sockets: Sockets,
@@ -83,9 +81,6 @@ pub struct Bypass {
 
 impl Bypass {
     pub(super) fn new(core: &Core) -> Result<Self, NetworkError> {
-        if cfg!(not(target_os = "linux")) {
-            return Err(NetworkError::Unwatchable("this needs the /proc of Linux".into()));
-        }
         Ok(Self {
             addresses: AddressMap::new(core),
             sockets: Sockets::default(),
@@ -103,8 +98,7 @@ impl Bypass {
     /// ids of each node; it is called only if there are new connections to a node, so this is cheap enough to
     /// call every 50 ms. A connection that opens and closes between two calls is missed.
     ///
-    /// Errors: not on Linux, or /proc cannot be read.
-    #[cfg(target_os = "linux")]
+    /// Errors: /proc cannot be read.
     pub fn look(&mut self, processes: impl FnOnce() -> Vec<(String, Vec<u32>)>) -> Result<u64, NetworkError> {
         let ends = self.sockets.ends().map_err(|error| NetworkError::Unwatchable(error.to_string()))?;
         let mut suspects: HashMap<u32, (SocketAddr, usize, Option<usize>)> = HashMap::new();
@@ -142,16 +136,6 @@ impl Bypass {
         Ok(found)
     }
 
-    /// Errors: always, as this system does not show other processes' sockets.
-    #[cfg(not(target_os = "linux"))]
-    pub fn look(
-        &mut self,
-        _processes: impl FnOnce() -> Vec<(String, Vec<u32>)>,
-    ) -> Result<u64, NetworkError> {
-        Err(NetworkError::Unwatchable("this needs the /proc of Linux".into()))
-    }
-
-    #[cfg(target_os = "linux")]
     fn record(&mut self, from: usize, to: usize, address: SocketAddr, link_of: Option<usize>) {
         let ids = &self.addresses.ids;
         let report = self.seen.entry((from, to)).or_insert_with(|| BypassReport {

@@ -100,10 +100,8 @@ impl Clock {
     }
 }
 
-#[cfg(target_os = "linux")]
 struct Timer(tokio::io::unix::AsyncFd<std::os::fd::OwnedFd>);
 
-#[cfg(target_os = "linux")]
 impl Timer {
     fn new() -> io::Result<Self> {
         use nix::sys::timerfd::{ClockId, TimerFd, TimerFlags};
@@ -139,41 +137,5 @@ impl Timer {
         }
         // The runtime is shutting down.
         std::future::pending().await
-    }
-}
-
-#[cfg(not(target_os = "linux"))]
-#[derive(Default)]
-struct Timer {
-    at: Mutex<Option<Instant>>,
-    changed: tokio::sync::Notify,
-}
-
-#[cfg(not(target_os = "linux"))]
-impl Timer {
-    fn new() -> io::Result<Self> {
-        Ok(Self::default())
-    }
-
-    fn set(&self, at: Instant) {
-        *self.at.lock() = Some(at);
-        self.changed.notify_one();
-    }
-
-    async fn elapsed(&self) {
-        loop {
-            let at = *self.at.lock();
-            let Some(at) = at else {
-                self.changed.notified().await;
-                continue;
-            };
-            tokio::select! {
-                () = tokio::time::sleep_until(at.into()) => {
-                    *self.at.lock() = None;
-                    return;
-                }
-                () = self.changed.notified() => {}
-            }
-        }
     }
 }

@@ -57,7 +57,7 @@ impl Core {
             let mut sockets = self.nodes[to].sockets[0].lock();
             let mut state = port.state.lock();
             let down = self.nodes[to].down.load(Ordering::Acquire);
-            state.now = if down { None } else { sockets.listening(port.number, state.now) };
+            state.now = if down { None } else { sockets.listening(port.number) };
             state.last = state.now.or(state.last);
             let listens = state.now.is_some();
             drop(state);
@@ -83,12 +83,11 @@ impl Core {
         let LinkedNode { down, ports, sockets: [_, sockets], .. } = &self.nodes[node];
         let mut closed = ports.iter().filter(|port| !port.is_open.load(Ordering::Acquire)).peekable();
         let expected = closed.peek().is_some() && !down.load(Ordering::Acquire);
-        // On other systems a check is itself a connection to the node.
-        if !expected || cfg!(not(target_os = "linux")) || Instant::now() >= *self.poll_fast_until.lock() {
+        if !expected || Instant::now() >= *self.poll_fast_until.lock() {
             return;
         }
         for port in closed {
-            if sockets.lock().listening(port.number, None).is_some() {
+            if sockets.lock().listening(port.number).is_some() {
                 self.check_port(node, port);
             }
         }
@@ -303,15 +302,6 @@ impl Core {
             address: link.site.address,
             error: error.to_string(),
         }
-    }
-
-    /// Called when the node of `link` refuses a connection.
-    pub fn on_refused(self: &Arc<Self>, link: &Link) {
-        if cfg!(not(target_os = "linux")) {
-            // The only sign on these systems that it has stopped listening.
-            link.port.state.lock().now = None;
-        }
-        self.check_port(link.to, &link.port);
     }
 
     pub fn close_all(&self) {

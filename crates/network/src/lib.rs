@@ -40,7 +40,6 @@ pub mod machine;
 pub mod options;
 mod port;
 mod rebind;
-#[cfg(target_os = "linux")]
 mod relay;
 mod resolver;
 pub mod router;
@@ -138,7 +137,6 @@ pub struct Network {
     core: Arc<Core>,
     router: Option<Arc<Router>>,
     /// `None`: there is no need for one.
-    #[cfg(target_os = "linux")]
     relay: Option<std::io::Result<relay::Relay>>,
     runtime: Option<Runtime>,
     /// Dropped to stop the watch thread.
@@ -158,10 +156,6 @@ impl Network {
         let mut builder = Builder::new_multi_thread();
         let workers = if options.streams == Streams::OnlyProxied { 1 } else { options.workers.max(1) };
         builder.worker_threads(workers).thread_name("links").enable_io();
-        if cfg!(not(target_os = "linux")) {
-            // Used by `Clock` on these systems.
-            builder.enable_time();
-        }
         let runtime = builder.build().map_err(NetworkError::Start)?;
         let clock = {
             let _runtime = runtime.enter();
@@ -249,10 +243,8 @@ impl Network {
         for node in &containers {
             resolver::serve(&core, *node, all, options.absent.clone()).map_err(NetworkError::Start)?;
         }
-        #[cfg(target_os = "linux")]
         let relay = (all.len() > 1 && options.routed.is_none() || !containers.is_empty())
             .then(|| relay::Relay::start(&core, all));
-        #[cfg(target_os = "linux")]
         let relay = match relay {
             Some(Err(error)) if options.streams == Streams::AsPackets || !containers.is_empty() => {
                 return Err(NetworkError::NoRelay(error));
@@ -271,22 +263,12 @@ impl Network {
             .spawn(move || watching.watch(&stopped))
             .map_err(NetworkError::Start)?;
         let router = options.routed.map(|latency| Router::start(&core, latency));
-        Ok(Self {
-            core,
-            router,
-            #[cfg(target_os = "linux")]
-            relay,
-            runtime: Some(runtime),
-            watch: Some((stop, watch)),
-        })
+        Ok(Self { core, router, relay, runtime: Some(runtime), watch: Some((stop, watch)) })
     }
 
     /// Why the machines reach only the declared ports of each other, if so.
     pub fn without_relay(&self) -> Option<&std::io::Error> {
-        #[cfg(target_os = "linux")]
-        return self.relay.as_ref()?.as_ref().err();
-        #[cfg(not(target_os = "linux"))]
-        None
+        self.relay.as_ref()?.as_ref().err()
     }
 
     /// The first container that tried to leave its networks, and the address or name that it wanted. An engine would have let it.
@@ -349,7 +331,6 @@ impl Network {
         });
         for &(from, to, _, _, cuts) in &changed {
             self.router.iter().for_each(|router| router.policy_changed(from, to));
-            #[cfg(target_os = "linux")]
             self.relay.iter().flatten().for_each(|relay| relay.policy_changed(from, to));
             self.core.links_between(from, to).filter(|_| cuts).for_each(|link| self.core.reconcile(link));
         }
@@ -386,7 +367,6 @@ impl Network {
         (0..self.core.nodes.len()).for_each(|other| self.core.directed(node, other).1.poll_all());
         let LinkedNode { sockets: [sockets, _], ports, .. } = &self.core.nodes[node];
         sockets.lock().forget(&Vec::from_iter(ports.iter().map(|port| port.number)));
-        #[cfg(target_os = "linux")]
         self.relay.iter().flatten().for_each(|relay| relay.lose_power(node));
         Ok(())
     }
@@ -482,7 +462,7 @@ impl Network {
         let node = self.node(node)?;
         let LinkedNode { sockets: [sockets, _], ports, .. } = &self.core.nodes[node];
         let (mut sockets, mut ports) = (sockets.lock(), ports.iter().map(|port| port.number));
-        Ok(ports.any(|port| sockets.listening(port, None).or_else(|| sockets.receiving(port)).is_some()))
+        Ok(ports.any(|port| sockets.listening(port).or_else(|| sockets.receiving(port)).is_some()))
     }
 
     /// Whether `node` accepts connections at its first port, which is that of clients.
@@ -490,7 +470,7 @@ impl Network {
     /// Errors: no such node.
     pub fn is_serving(&self, node: &str) -> Result<bool, NetworkError> {
         let LinkedNode { sockets: [sockets, _], ports, .. } = &self.core.nodes[self.node(node)?];
-        Ok(ports.first().is_some_and(|port| sockets.lock().listening(port.number, None).is_some()))
+        Ok(ports.first().is_some_and(|port| sockets.lock().listening(port.number).is_some()))
     }
 
     /// All addresses at which `node` accepts connections, and all at which it receives datagrams, declared or

@@ -76,7 +76,6 @@ fn a_client_program_reaches_every_node_by_links_of_its_own() {
 }
 
 #[test]
-#[cfg(target_os = "linux")]
 fn the_refusal_of_one_port_for_all_says_how_to_allow_namespaces() {
     use reports::progress::ProgressMode;
     use run::engine::Options;
@@ -105,9 +104,7 @@ fn the_refusal_of_one_port_for_all_says_how_to_allow_namespaces() {
         else {
             panic!("{ports} was not refused");
         };
-        for remedy in ["sysctl kernel.apparmor_restrict_unprivileged_userns=0", "seccomp=unconfined"] {
-            assert!(failure.what.contains(remedy), "{}", failure.what);
-        }
+        assert!(failure.what.contains("`harness doctor`"), "{}", failure.what);
         std::fs::remove_file(folder.history()).unwrap();
     }
 }

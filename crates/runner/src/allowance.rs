@@ -224,7 +224,6 @@ mod tests {
     }
 
     #[test]
-    #[cfg(target_os = "linux")]
     fn the_memory_of_this_process_counts_for_its_job() {
         let held = std::hint::black_box(vec![1_u8; 32 << 20]);
         assert!(JobUse::now().memory >= held.len() as u64);

@@ -302,15 +302,9 @@ impl Usage {
     }
 }
 
-#[cfg(target_os = "linux")]
 fn may_use_cpu() -> impl Fn(usize) -> bool {
     let allowed = nix::sched::sched_getaffinity(nix::unistd::Pid::from_raw(0)).ok();
     move |cpu| allowed.as_ref().is_none_or(|allowed| allowed.is_set(cpu).unwrap_or(false))
-}
-
-#[cfg(not(target_os = "linux"))]
-fn may_use_cpu() -> impl Fn(usize) -> bool {
-    |_| true
 }
 
 /// Total CPU time of all CPUs since the system started, seconds.
@@ -425,9 +419,7 @@ mod tests {
         }
         assert!(naps() >= 3);
         let machine = period.end();
-        if cfg!(target_os = "linux") {
-            assert!(machine.load.available > 0 && machine.cpu_s.is_some(), "{machine:?}");
-        }
+        assert!(machine.load.available > 0 && machine.cpu_s.is_some(), "{machine:?}");
         assert!((0.0..=1.0).contains(&machine.load.busy));
         assert!(watch.shared.windows.lock().open.is_empty());
     }

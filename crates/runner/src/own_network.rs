@@ -24,13 +24,9 @@ pub fn is_available() -> io::Result<bool> {
 
 /// Starts the process in a network of its own. It fails to start where that is not [available](is_available).
 pub fn enter(command: &mut Command) {
-    #[cfg(target_os = "linux")]
-    let leave = network::machine::leave;
-    #[cfg(not(target_os = "linux"))]
-    let leave = || Err(io::ErrorKind::Unsupported.into());
     // SAFETY: only system calls are made between fork and exec, and the only allocations are those of
     // `format!` for the id maps, which glibc and musl allow after a fork.
     unsafe {
-        command.pre_exec(leave);
+        command.pre_exec(network::machine::leave);
     }
 }

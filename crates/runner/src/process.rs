@@ -137,13 +137,11 @@ fn reap(pid: Pid) -> io::Result<Option<(ExitStatus, f64)>> {
 
 /// Makes this process a subreaper, so that it can wait for orphans of its children.
 pub fn adopt_orphans() {
-    #[cfg(target_os = "linux")]
     let _ = nix::sys::prctl::set_child_subreaper(true);
 }
 
 /// Makes the child die with this process, however it ends. The signal is already sent when the *thread* that
 /// starts the child ends, so that thread must wait for it.
-#[cfg(target_os = "linux")]
 pub fn die_with_us(command: &mut Command) {
     let us = nix::unistd::getpid();
     // SAFETY: both calls are async-signal-safe, and nothing is allocated between fork and exec.
@@ -158,10 +156,6 @@ pub fn die_with_us(command: &mut Command) {
         });
     }
 }
-
-/// Not needed: a run notices by itself when its warden's socket closes.
-#[cfg(not(target_os = "linux"))]
-pub fn die_with_us(_command: &mut Command) {}
 
 #[cfg(test)]
 mod tests {

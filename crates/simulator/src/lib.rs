@@ -6,8 +6,8 @@
 //!
 //! This crate is internal to the harness, and its items may change in any version.
 
+mod arch;
 mod job;
-#[cfg(all(target_os = "linux", target_arch = "x86_64"))]
 mod linux;
 
 use std::io;
@@ -19,8 +19,5 @@ pub use job::{Ending, Job, OUTPUT, Report, SCHEDULE};
 pub fn serve() -> io::Result<()> {
     let mut line = String::new();
     io::stdin().read_line(&mut line)?;
-    #[cfg(all(target_os = "linux", target_arch = "x86_64"))]
-    return linux::serve(&serde_json::from_str(&line)?);
-    #[cfg(not(all(target_os = "linux", target_arch = "x86_64")))]
-    job::tell(Err(io::Error::other("simulated time needs Linux on x86-64")))
+    linux::serve(&serde_json::from_str(&line)?)
 }

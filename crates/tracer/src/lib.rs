@@ -6,7 +6,7 @@
 //! `linux/clock/mod.rs` that of the clocks, each with its limits. [`record`] builds the states of any crash point from one run.
 //!
 //! # Limits of tracing
-//! - It needs Linux 5.6 on x86-64, and permission to trace descendants. [`probe`] says what is missing.
+//! - It needs Linux 5.6, and permission to trace descendants. [`probe`] says what is missing.
 //! - A thread has one tracer, so gdb and strace cannot attach to a node, and LeakSanitizer fails.
 //! - A paused thread has the state `t` instead of `T`, and so has one that waits for the tracer or for a stalled sync.
 //! - A signal that the program ignores can still end an epoll_wait(2) with EINTR.
@@ -17,24 +17,17 @@
 //! - No other thread may wait for a traced child of this process, or for any child, since it would take the tracer's events.
 //!   The tracer reaps such a child itself.
 
-#[cfg(target_os = "linux")]
+mod arch;
 mod attributes;
-#[cfg(target_os = "linux")]
 pub mod descriptors;
 mod outcome;
 pub mod record;
-#[cfg(target_os = "linux")]
 pub mod seccomp;
 mod settings;
 
-#[cfg(not(all(target_os = "linux", target_arch = "x86_64")))]
-mod elsewhere;
-#[cfg(all(target_os = "linux", target_arch = "x86_64"))]
 mod linux;
 
-#[cfg(not(all(target_os = "linux", target_arch = "x86_64")))]
-pub use elsewhere::{Tracer, enter, probe};
-#[cfg(all(target_os = "linux", target_arch = "x86_64"))]
+pub use arch::{old_calls, page_size};
 pub use linux::{Tracer, enter, probe, ptrace};
 pub use outcome::{Counts, Loss, LostFile, LostName};
 pub use settings::{Disk, Edit, EditListener, FileSystem, Point, Skew, Traced, Untouched};

@@ -9,7 +9,6 @@ pub const X86_64: u32 = 0xc000_003e;
 pub const I386: u32 = 0x4000_0003;
 pub const AARCH64: u32 = 0xc000_00b7;
 pub const ARM: u32 = 0x4000_0028;
-/// On further architectures every call is foreign.
 const NATIVE: u32 = if cfg!(target_arch = "aarch64") { AARCH64 } else { X86_64 };
 /// Set in the numbers of the x32 variant of x86-64.
 pub const X32: c_long = 0x4000_0000;

@@ -74,13 +74,10 @@ fn limit() {
     };
     lower(Resource::RLIMIT_CORE, 0);
     lower(Resource::RLIMIT_CPU, MAX_CPU_S);
-    #[cfg(target_os = "linux")]
-    {
-        // A program that collects core dumps ignores their limit.
-        let _ = nix::sys::prctl::set_dumpable(false);
-        if let Some(size) = address_space() {
-            lower(Resource::RLIMIT_AS, size + MAX_MEMORY);
-        }
+    // A program that collects core dumps ignores their limit.
+    let _ = nix::sys::prctl::set_dumpable(false);
+    if let Some(size) = address_space() {
+        lower(Resource::RLIMIT_AS, size + MAX_MEMORY);
     }
     // Rust's handlers would turn an overflow of the stack into the same abort as exhausted memory.
     for which in [Signal::SIGSEGV, Signal::SIGBUS, Signal::SIGALRM] {
@@ -91,7 +88,6 @@ fn limit() {
 }
 
 /// The size of this process's address space, in bytes.
-#[cfg(target_os = "linux")]
 fn address_space() -> Option<libc::rlim_t> {
     let status = std::fs::read_to_string("/proc/self/status").ok()?;
     let size = status.lines().find_map(|line| line.strip_prefix("VmSize:"))?;

@@ -76,9 +76,7 @@ pub fn main(args: &MaelstromArgs) -> u8 {
             "there are no demos; `{}` runs the bundled node through all ten workloads",
             own(&["run", NAME])
         )),
-        Command::Doc => say(
-            "The protocol, the workloads and the services are described in docs/guides/maelstrom.md of the harness.",
-        ),
+        Command::Doc => super::manual::page(NAME).map_or_else(|why| refuse(&why), say),
     };
     match ending {
         Ending::Judged(Verdict::Valid) => 0,

@@ -93,7 +93,7 @@ pub fn main(args: &SelftestArgs) -> Exit {
 fn selected(args: &SelftestArgs) -> Result<Vec<Case>, String> {
     let known = |name: &str, given: &Option<String>, all: BTreeSet<&str>| match given {
         Some(given) if !all.contains(given.as_str()) => {
-            let hint = did_you_mean(given, all, "docs/background/self-test.md says where they are listed");
+            let hint = did_you_mean(given, all, "`harness manual self-test` says where they are listed");
             Err(format!("no {name} `{given}` in the self-test; {hint}"))
         }
         _ => Ok(()),

@@ -1,5 +1,4 @@
 //! Node processes, including hostile ones, with a real warden.
-#![cfg(target_os = "linux")]
 
 mod guard;
 
@@ -439,7 +438,6 @@ fn a_hundred_megabytes_of_output_are_handled_quickly() {
     assert!(last[1].ends_with("| the end"), "{last:?}");
 }
 
-#[cfg(target_os = "linux")]
 #[test]
 #[ignore = "slow tier: keeps all cores busy"]
 fn time_waiting_for_a_cpu_is_measured() {

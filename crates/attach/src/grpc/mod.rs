@@ -26,7 +26,7 @@ const ELECTION_LIMIT: Duration = Duration::from_secs(10);
 const MAX_LISTED: usize = 12;
 
 pub(super) const ADVICE: &str =
-    "Describe its methods in a protocol file with `transport = \"grpc\"`: docs/guides/grpc.md";
+    "Describe its methods in a protocol file with `transport = \"grpc\"`: `harness manual grpc`";
 
 /// Finds out whether the first node greets as a gRPC server does.
 pub(super) fn is_spoken(system: &Running) -> bool {

@@ -48,7 +48,7 @@ pub(super) fn head(bytes: &[u8]) -> Result<Option<Head>, String> {
         }
         Ok(Status::Partial) => return Ok(None),
         Err(_) if is_http2(bytes) => {
-            return Err("the node speaks HTTP/2, as gRPC does: see docs/guides/grpc.md".into());
+            return Err("the node speaks HTTP/2, as gRPC does: see `harness manual grpc`".into());
         }
         Err(error) => return Err(format!("not HTTP: {error}")),
     };

@@ -240,7 +240,6 @@ async fn a_load_can_be_stopped() {
     assert_eq!(stage.events().len() as u64, 2 * stats.counts.total());
 }
 
-#[cfg(target_os = "linux")]
 #[tokio::test]
 async fn a_full_disk_ends_the_load() {
     let recorder = Recorder::create("/dev/full").unwrap();

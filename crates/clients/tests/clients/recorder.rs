@@ -216,7 +216,6 @@ fn a_kill_loses_nothing_that_happened() {
     }
 }
 
-#[cfg(target_os = "linux")]
 #[test]
 #[ignore = "slow tier: writes a million events"]
 fn memory_stays_flat() {
@@ -232,7 +231,6 @@ fn memory_stays_flat() {
     });
 }
 
-#[cfg(target_os = "linux")]
 fn resident_bytes() -> u64 {
     let statm = std::fs::read_to_string("/proc/self/statm").unwrap();
     statm.split_whitespace().nth(1).unwrap().parse::<u64>().unwrap() * 4096

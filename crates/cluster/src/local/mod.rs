@@ -292,8 +292,7 @@ fn start_warden(launch: &Launch) -> io::Result<(Child, UnixStream)> {
     let program = match &launch.program {
         Some(program) => program.clone(),
         // The executable of this process, even if the file has been replaced since.
-        None if cfg!(target_os = "linux") => "/proc/self/exe".into(),
-        None => std::env::current_exe()?,
+        None => "/proc/self/exe".into(),
     };
     let mut command = Command::new(program);
     // Renamed, so that `pkill harness` does not kill it.

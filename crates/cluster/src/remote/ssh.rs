@@ -126,7 +126,7 @@ fn script(pieces: usize) -> String {
 
 /// Whether a program that was built for this machine can run on one of which `uname -sm` says that.
 fn is_alike(uname: &str) -> bool {
-    cfg!(target_os = "linux") && uname == format!("Linux {}", std::env::consts::ARCH)
+    uname == format!("Linux {}", std::env::consts::ARCH)
 }
 
 const STATIC_BUILD: &str =

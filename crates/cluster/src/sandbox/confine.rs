@@ -2,6 +2,7 @@
 
 use std::fs;
 use std::io;
+use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
 
 use super::{Isolation, Jail, Limits, NodeView, reach, spare_user};
@@ -19,7 +20,7 @@ pub struct Program<'a> {
     pub cwd: &'a Path,
     /// Where its temporary files are stored.
     pub temporary: &'a Path,
-    /// Directories that it may write to and shares with others, subject to file permissions.
+    /// Directories that it may write to and shares with others.
     pub shared: &'a [PathBuf],
     /// Directories that appear empty to it, whatever its command names in them, and files that do unless it names them.
     pub hidden: &'a [PathBuf],
@@ -57,6 +58,13 @@ impl Program<'_> {
         let user = isolation.user.then(|| spare_user(self.number));
         if let Some(user) = user {
             places.iter().try_for_each(|(source, _)| reach::chown_all(source, user))?;
+            let is_closed =
+                |folder: &&PathBuf| folder.metadata().is_ok_and(|about| about.mode() & 0o003 != 0o003);
+            if let Some(folder) = self.shared.iter().find(is_closed).map(|folder| folder.display()) {
+                return Err(io::Error::other(format!(
+                    "each node is another user in the sandbox, and cannot write to the `shared` folder {folder}; `chmod o+rwx` allows it"
+                )));
+            }
         }
         places.extend(self.shared.iter().map(|folder| (folder.clone(), folder.clone())));
         let writable = isolation.landlock.then(|| places.iter().map(|(_, place)| place.clone()).collect());

@@ -9,7 +9,7 @@ use std::os::fd::RawFd;
 use nix::sys::resource::{Resource, getrlimit};
 
 /// The folder that lists the open descriptors of a process.
-const LIST: &str = if cfg!(target_os = "linux") { "/proc/self/fd" } else { "/dev/fd" };
+const LIST: &str = "/proc/self/fd";
 /// The most descriptors that are tried without that list: a limit may be as high as a billion.
 const MAX_TRIED: RawFd = 1 << 20;
 
@@ -25,13 +25,11 @@ pub fn close_all_but(kept: RawFd) {
     close(kept + 1..=RawFd::MAX, When::Now);
 }
 
-#[cfg(target_os = "linux")]
 pub(super) fn close_all() {
     close(0..=RawFd::MAX, When::Now);
 }
 
 /// Leaves the next program only standard input, output and error.
-#[cfg(target_os = "linux")]
 pub(super) fn close_others_at_exec() {
     close(3..=RawFd::MAX, When::AtExec);
 }
@@ -40,7 +38,6 @@ pub(super) fn close_others_at_exec() {
 ///
 /// # Safety
 /// `returned` must come straight from a call that creates a descriptor.
-#[cfg(target_os = "linux")]
 pub(crate) unsafe fn opened(returned: libc::c_long) -> std::io::Result<std::os::fd::OwnedFd> {
     let descriptor = nix::errno::Errno::result(returned)? as RawFd;
     // SAFETY: the kernel has just created this descriptor for this process.
@@ -48,15 +45,12 @@ pub(crate) unsafe fn opened(returned: libc::c_long) -> std::io::Result<std::os::
 }
 
 fn close(range: RangeInclusive<RawFd>, when: When) {
-    #[cfg(target_os = "linux")]
+    let flags = if matches!(when, When::AtExec) { libc::CLOSE_RANGE_CLOEXEC } else { 0 };
+    // SAFETY: the closed descriptors are not used again in this process.
+    if range.is_empty()
+        || unsafe { libc::syscall(libc::SYS_close_range, *range.start(), *range.end(), flags) } == 0
     {
-        let flags = if matches!(when, When::AtExec) { libc::CLOSE_RANGE_CLOEXEC } else { 0 };
-        // SAFETY: the closed descriptors are not used again in this process.
-        if range.is_empty()
-            || unsafe { libc::syscall(libc::SYS_close_range, *range.start(), *range.end(), flags) } == 0
-        {
-            return;
-        }
+        return;
     }
     close_each(range, when);
 }
@@ -84,7 +78,7 @@ fn close_each(range: RangeInclusive<RawFd>, when: When) {
     }
 }
 
-#[cfg(all(test, target_os = "linux"))]
+#[cfg(test)]
 mod tests {
     use std::os::unix::process::CommandExt as _;
     use std::process::Command;

@@ -18,10 +18,8 @@ use super::{GuestFiles, HostConfig, reboot, view};
 
 /// The calls that only seem to work.
 const PRETENDED: &[libc::c_long] = &[
-    #[cfg(target_arch = "x86_64")]
-    libc::SYS_chown,
-    #[cfg(target_arch = "x86_64")]
-    libc::SYS_lchown,
+    tracer::old_calls::SYS_chown,
+    tracer::old_calls::SYS_lchown,
     libc::SYS_fchown,
     libc::SYS_fchownat,
     libc::SYS_setuid,

@@ -117,7 +117,7 @@ fn cover_with(cover: &OwnedFd, place: &Path, mounts: &[Mount]) -> io::Result<()>
 }
 
 /// Removes from a node's directory what only a running node needs, and directories without files.
-pub(super) fn tidy(folder: &Path) {
+pub fn tidy(folder: &Path) {
     let _ = fs::remove_dir_all(folder.join(WORK));
     let mut folders = vec![folder.join(WRITTEN)];
     let mut next = 0;

@@ -25,102 +25,63 @@
 //!
 //! System calls and Landlock rules are those of the `nix` and `landlock` crates, where these have them.
 
-#[cfg(target_os = "linux")]
 mod cgroup;
-#[cfg(target_os = "linux")]
 mod common_locks;
 mod confine;
 pub mod descriptors;
-#[cfg(target_os = "linux")]
 mod enter;
-#[cfg(target_os = "linux")]
 mod files;
-#[cfg(target_os = "linux")]
 mod guest;
-#[cfg(target_os = "linux")]
 mod host;
 mod isolation;
 mod jail;
-#[cfg(target_os = "linux")]
 mod keys;
-#[cfg(target_os = "linux")]
 mod linux;
-#[cfg(target_os = "linux")]
 mod log;
-#[cfg(target_os = "linux")]
 mod mounts;
-#[cfg(target_os = "linux")]
 mod namespaces;
-#[cfg(target_os = "linux")]
 mod overlay;
 pub mod reach;
-#[cfg(target_os = "linux")]
 mod reboot;
 pub mod run_network;
-#[cfg(target_os = "linux")]
 mod separate;
-#[cfg(target_os = "linux")]
 mod trial;
-#[cfg(target_os = "linux")]
 mod view;
 pub mod walk;
-#[cfg(target_os = "linux")]
 mod writable;
 
 use std::io;
 use std::path::{Path, PathBuf};
 
-#[cfg(target_os = "linux")]
 pub use cgroup::Group;
-#[cfg(target_os = "linux")]
 pub(crate) use cgroup::name as group_name;
 pub use confine::Program;
-#[cfg(target_os = "linux")]
 pub use enter::enter;
+pub use host::tidy;
 pub use isolation::{IN_FORCE, Isolation, is_refusal, protections};
 pub use jail::{Guest, GuestFiles, Host, HostConfig, Jail, Limits, NodeView, Refusals, spare_user};
 pub use reach::closed_to_others;
+pub use writable::writable;
 
 impl Host {
     /// Creates the namespaces.
     pub fn make(home: &HostConfig) -> io::Result<Self> {
-        #[cfg(target_os = "linux")]
-        return host::make(home);
-        #[cfg(not(target_os = "linux"))]
-        {
-            let _ = home;
-            Err(io::Error::new(io::ErrorKind::Unsupported, "only Linux has namespaces"))
-        }
+        host::make(home)
     }
 
     /// Ends its System V objects and POSIX message queues, as a reboot does. No process may be left in it.
     pub fn reboot(&self) -> io::Result<()> {
-        #[cfg(target_os = "linux")]
-        return reboot::renew_ipc(self);
-        #[cfg(not(target_os = "linux"))]
-        Ok(())
+        reboot::renew_ipc(self)
     }
 
     /// Shows the folder `source` at `place`, and returns the root through which this process can reach all that its node sees.
     pub fn show(&self, source: &Path, place: &Path) -> io::Result<std::fs::File> {
-        #[cfg(target_os = "linux")]
-        return host::show(self, source, place);
-        #[cfg(not(target_os = "linux"))]
-        {
-            let _ = (source, place);
-            Err(io::ErrorKind::Unsupported.into())
-        }
+        host::show(self, source, place)
     }
 
     /// Has its [paths](Host::paths) lead to the namespaces of `new`. No process may be left in its own.
     pub fn replace(&self, new: &Self) -> io::Result<()> {
-        #[cfg(target_os = "linux")]
-        return self.spaces.iter().zip(&new.spaces).try_for_each(|(old, new)| reboot::replace(old, new));
-        #[cfg(not(target_os = "linux"))]
-        {
-            let _ = new;
-            Ok(())
-        }
+        self.spaces.iter().zip(&new.spaces).try_for_each(|(old, new)| reboot::replace(old, new))
     }
 }
 
@@ -129,58 +90,18 @@ pub fn private_files(folder: &Path) -> PathBuf {
     folder.join(jail::WRITTEN)
 }
 
-/// Removes unneeded files from the directory of a host that is no longer in use.
-pub fn tidy(folder: &Path) {
-    #[cfg(target_os = "linux")]
-    host::tidy(folder);
-    #[cfg(not(target_os = "linux"))]
-    let _ = folder;
-}
-
-/// Directories through which nodes that start near these paths could share files; and those that cannot be
-/// made private.
-pub fn writable(near: &[PathBuf]) -> (Vec<PathBuf>, Vec<PathBuf>) {
-    #[cfg(target_os = "linux")]
-    return writable::writable(near);
-    #[cfg(not(target_os = "linux"))]
-    {
-        let _ = near;
-        Default::default()
-    }
-}
-
 /// What the kernel has refused a node of the given warden's run; zero if it has no control group.
 pub fn refusals(warden: u32, node: &str) -> Refusals {
-    #[cfg(target_os = "linux")]
-    return cgroup::refusals(&cgroup::name(warden, node));
-    #[cfg(not(target_os = "linux"))]
-    {
-        let _ = (warden, node);
-        Refusals::default()
-    }
+    cgroup::refusals(&cgroup::name(warden, node))
 }
 
 /// Tests which kinds of isolation work: a process enters a jail and tries to break out.
 ///
 /// # Errors
 /// It cannot be tested, which says nothing about what works.
-#[cfg(target_os = "linux")]
 pub fn probe() -> io::Result<Isolation> {
     trial::probe()
         .map_err(|error| io::Error::other(format!("the isolation of programs cannot be tested: {error}")))
-}
-
-/// Returns that no isolation is available, as this is not Linux.
-#[cfg(not(target_os = "linux"))]
-pub fn probe() -> io::Result<Isolation> {
-    let parts =
-        ["net", "user", "mount", "pid", "ipc", "landlock", "memory", "cpu", "processes", "file", "disk"];
-    let why = || "not: this is not Linux".to_owned();
-    Ok(Isolation {
-        parts: parts.iter().map(|part| ((*part).to_owned(), why())).collect(),
-        root: nix::unistd::geteuid().is_root(),
-        ..Isolation::default()
-    })
 }
 
 #[cfg(test)]

@@ -7,16 +7,9 @@
 /// Moves this process to a new network namespace with only a loopback device. Without privileges this also
 /// creates a user namespace, which keeps the user's id. Must be called while the process is single-threaded.
 /// `false`: there was no network besides loopback already.
-#[cfg(target_os = "linux")]
 pub fn enter() -> std::io::Result<bool> {
     if super::linux::only_loopback() {
         return Ok(false);
     }
     network::machine::leave().map(|()| true)
-}
-
-/// Not supported on this system.
-#[cfg(not(target_os = "linux"))]
-pub fn enter() -> std::io::Result<bool> {
-    Err(std::io::Error::new(std::io::ErrorKind::Unsupported, "only Linux has network namespaces"))
 }

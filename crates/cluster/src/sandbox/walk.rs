@@ -11,7 +11,7 @@ use std::path::{Path, PathBuf};
 /// Maximum depth: package managers need up to thirty. Each level takes two open files.
 const DEEPEST: usize = 200;
 
-/// An open directory. On Linux its entries are reached through the open file, as their whole path can be longer than
+/// An open directory. Its entries are reached through the open file, as their whole path can be longer than
 /// the system allows, and can lead elsewhere a moment later.
 pub struct Level {
     _folder: File,
@@ -24,11 +24,7 @@ impl Level {
     pub fn open(path: &Path) -> io::Result<Self> {
         let flags = libc::O_DIRECTORY | libc::O_NOFOLLOW;
         let folder = OpenOptions::new().read(true).custom_flags(flags).open(path)?;
-        let path = if cfg!(target_os = "linux") {
-            format!("/proc/self/fd/{}", folder.as_raw_fd()).into()
-        } else {
-            path.to_owned()
-        };
+        let path = PathBuf::from(format!("/proc/self/fd/{}", folder.as_raw_fd()));
         let entries = fs::read_dir(&path)?;
         Ok(Self { _folder: folder, path, entries })
     }
@@ -197,7 +193,6 @@ mod tests {
     }
 
     #[test]
-    #[cfg(target_os = "linux")]
     fn files_with_very_long_paths_are_found() {
         let root = deep();
         assert!(size(&[root.path().to_owned()]).unwrap() >= 1 << 20);

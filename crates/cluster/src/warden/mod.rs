@@ -1,6 +1,6 @@
 //! The warden: a small process between the harness and the nodes that ensures that no process outlives a run.
 //!
-//! It is the parent of all nodes and, on Linux, the subreaper of their descendants: however often a node
+//! It is the parent of all nodes and the subreaper of their descendants: however often a node
 //! forks and starts new sessions, the processes it leaves behind become children of the warden. The harness
 //! holds the other end of a socket. When that end closes for any reason, including `kill -9` of the harness,
 //! the warden kills all of its descendants and exits.
@@ -117,7 +117,6 @@ struct Warden {
     nodes: Vec<GuardedNode>,
     guards: Vec<Guard>,
     /// Control groups of nodes, by id. Removed when the warden ends, as they are empty then.
-    #[cfg(target_os = "linux")]
     groups: std::collections::BTreeMap<String, std::sync::Arc<crate::sandbox::Group>>,
 }
 
@@ -141,7 +140,6 @@ impl GuardedNode {
 }
 
 impl Warden {
-    #[cfg(target_os = "linux")]
     fn confinement(&mut self, node: &str, jail: Jail) -> spawn::Confinement {
         if !self.groups.contains_key(node) {
             let name = crate::sandbox::group_name(std::process::id(), node);
@@ -149,11 +147,6 @@ impl Warden {
             self.groups.extend(group.map(|group| (node.to_owned(), group.into())));
         }
         spawn::Confinement { jail, group: self.groups.get(node).cloned() }
-    }
-
-    #[cfg(not(target_os = "linux"))]
-    fn confinement(&mut self, _node: &str, jail: Jail) -> spawn::Confinement {
-        spawn::Confinement { jail }
     }
 
     fn new(stream: UnixStream) -> io::Result<Self> {
@@ -170,12 +163,9 @@ impl Warden {
                 sigaction(signal, &action(SigHandler::SigIgn))?;
             }
         }
-        #[cfg(target_os = "linux")]
-        {
-            nix::sys::prctl::set_child_subreaper(true)?;
-            // Otherwise it would be named "exe", after /proc/self/exe.
-            nix::sys::prctl::set_name(NAME)?;
-        }
+        nix::sys::prctl::set_child_subreaper(true)?;
+        // Otherwise it would be named "exe", after /proc/self/exe.
+        nix::sys::prctl::set_name(NAME)?;
         Ok(Self {
             stream,
             inbox: Inbox::default(),
@@ -185,7 +175,6 @@ impl Warden {
             guarded_ports: BTreeSet::new(),
             nodes: Vec::new(),
             guards: Vec::new(),
-            #[cfg(target_os = "linux")]
             groups: std::collections::BTreeMap::new(),
         })
     }

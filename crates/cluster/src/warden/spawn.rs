@@ -17,7 +17,6 @@ pub(super) struct Confinement {
     /// Limits and isolation.
     pub(super) jail: Jail,
     /// Its control group, if one could be created.
-    #[cfg(target_os = "linux")]
     pub(super) group: Option<std::sync::Arc<crate::sandbox::Group>>,
 }
 
@@ -51,11 +50,6 @@ pub(super) fn spawn(
     command.stdin(stdin).stdout(stdout).stderr(stderr).process_group(0);
     let handover = if guarded || is_guest { guard::Handover::new() } else { None };
     let inherited = handover.as_ref().map(guard::Handover::child_end);
-    #[cfg(not(target_os = "linux"))]
-    if !confinement.jail.is_open() {
-        return Err(io::Error::new(io::ErrorKind::Unsupported, "limits and isolation of nodes need Linux"));
-    }
-    #[cfg(target_os = "linux")]
     let (warden, start) = (nix::unistd::getpid(), std::path::PathBuf::from(cwd));
     // SAFETY: the warden is single-threaded, so the forked child is not restricted to async-signal-safe functions.
     unsafe {
@@ -66,15 +60,11 @@ pub(super) fn spawn(
                     let _ = signal(which, SigHandler::SigDfl);
                 }
             }
-            #[cfg(target_os = "linux")]
-            {
-                nix::sys::prctl::set_pdeathsig(Signal::SIGKILL)?;
-                // The warden may have died before the previous line.
-                if nix::unistd::getppid() != warden {
-                    libc::_exit(127);
-                }
+            nix::sys::prctl::set_pdeathsig(Signal::SIGKILL)?;
+            // The warden may have died before the previous line.
+            if nix::unistd::getppid() != warden {
+                libc::_exit(127);
             }
-            #[cfg(target_os = "linux")]
             crate::sandbox::enter(&confinement.jail, confinement.group.as_deref(), &start)?;
             // Before the guard, whose calls the warden cannot answer while it waits for this start.
             if let Some((entrance, traced)) = &tracer {

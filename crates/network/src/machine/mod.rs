@@ -14,9 +14,7 @@
 //! A container has an address in each of several networks, all on `eth0`. It reaches those who share one with it.
 
 mod namespace;
-#[cfg(target_os = "linux")]
 pub(crate) mod netlink;
-#[cfg(target_os = "linux")]
 mod veth;
 mod wiring;
 
@@ -25,9 +23,7 @@ use std::net::{Ipv4Addr, SocketAddr};
 use std::sync::Arc;
 
 pub use namespace::Namespace;
-#[cfg(target_os = "linux")]
 pub use namespace::{enter_entirely, enter_user_namespace, give_up_rights, is_privileged, leave, prepare};
-#[cfg(target_os = "linux")]
 pub use netlink::{hasten_routes, loopback_up};
 pub(crate) use wiring::hardware_address;
 pub use wiring::{Attachment, Machine, Published, Wiring};
@@ -65,18 +61,11 @@ pub fn build(wirings: Vec<Wiring>) -> io::Result<Vec<Machine>> {
         Ok(Machine { inside, around, address, client_port: Arc::default(), wiring: Arc::new(wiring) })
     };
     let machines = (1..).zip(wirings).map(machine).collect::<io::Result<Vec<_>>>()?;
-    #[cfg(target_os = "linux")]
     machines.iter().try_for_each(|machine| veth::connect(machine, &machines))?;
     Ok(machines)
 }
 
-/// Not supported.
-#[cfg(not(target_os = "linux"))]
-pub fn prepare() -> io::Result<()> {
-    Err(io::Error::new(io::ErrorKind::Unsupported, "only Linux has network namespaces"))
-}
-
-#[cfg(all(test, target_os = "linux"))]
+#[cfg(test)]
 mod as_root {
     use std::io::{Read as _, Write as _};
     use std::net::{TcpListener, TcpStream, UdpSocket};

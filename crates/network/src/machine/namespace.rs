@@ -2,28 +2,22 @@
 
 use std::io;
 use std::path::PathBuf;
-#[cfg(target_os = "linux")]
 use std::{
     fs::File,
     os::fd::{AsRawFd as _, RawFd},
     sync::Arc,
 };
 
-#[cfg(target_os = "linux")]
 use nix::sched::{CloneFlags, setns, unshare};
-#[cfg(target_os = "linux")]
 use nix::sys::wait::{WaitStatus, waitpid};
-#[cfg(target_os = "linux")]
 use nix::unistd::{ForkResult, fork};
 
 /// A network namespace; the default is that of this process. A created one exists until all clones are dropped.
 #[derive(Clone, Debug, Default)]
 pub struct Namespace {
-    #[cfg(target_os = "linux")]
     created: Option<Arc<Created>>,
 }
 
-#[cfg(target_os = "linux")]
 #[derive(Debug)]
 struct Created {
     file: File,
@@ -32,7 +26,6 @@ struct Created {
 }
 
 /// The namespace of the calling thread.
-#[cfg(target_os = "linux")]
 const CURRENT: &str = "/proc/thread-self/ns/net";
 
 impl Namespace {
@@ -40,7 +33,6 @@ impl Namespace {
     ///
     /// # Errors
     /// When this process may not enter the network, and those of `make`.
-    #[cfg(target_os = "linux")]
     pub fn run<T>(&self, make: impl FnOnce() -> io::Result<T>) -> io::Result<T> {
         let Some(created) = &self.created else { return make() };
         setns(&created.file, CloneFlags::CLONE_NEWNET)?;
@@ -50,14 +42,7 @@ impl Namespace {
         done
     }
 
-    /// Runs `make`. On this system there is only one network.
-    #[cfg(not(target_os = "linux"))]
-    pub fn run<T>(&self, make: impl FnOnce() -> io::Result<T>) -> io::Result<T> {
-        make()
-    }
-
     /// The network of the thread `pid`, unless it is that of this one.
-    #[cfg(target_os = "linux")]
     pub fn of_process(pid: u32) -> io::Result<Self> {
         use std::os::unix::fs::MetadataExt as _;
         let (file, home) = (File::open(format!("/proc/{pid}/ns/net"))?, File::open(CURRENT)?);
@@ -70,7 +55,6 @@ impl Namespace {
     }
 
     /// Creates a network in which all devices are down.
-    #[cfg(target_os = "linux")]
     pub(super) fn create() -> io::Result<Self> {
         let home = File::open(CURRENT)?;
         let make = || {
@@ -86,30 +70,19 @@ impl Namespace {
         Ok(Self { created: Some(Arc::new(Created { file, home })) })
     }
 
-    #[cfg(not(target_os = "linux"))]
-    pub(super) fn create() -> io::Result<Self> {
-        Err(io::Error::new(io::ErrorKind::Unsupported, "only Linux has network namespaces"))
-    }
-
     /// A path by which other processes of this user can open it while this process keeps it; `None` for the default.
     pub fn path(&self) -> Option<PathBuf> {
-        #[cfg(target_os = "linux")]
-        return Some(format!("/proc/{}/fd/{}", std::process::id(), self.descriptor()?).into());
-        #[cfg(not(target_os = "linux"))]
-        None
+        Some(format!("/proc/{}/fd/{}", std::process::id(), self.descriptor()?).into())
     }
 
-    #[cfg(target_os = "linux")]
     pub(super) fn descriptor(&self) -> Option<RawFd> {
         self.created.as_ref().map(|created| created.file.as_raw_fd())
     }
 }
 
 /// Returns the thread to the original network, even after a panic.
-#[cfg(target_os = "linux")]
 struct ReturnGuard<'a>(&'a File);
 
-#[cfg(target_os = "linux")]
 impl Drop for ReturnGuard<'_> {
     fn drop(&mut self) {
         if let Err(error) = setns(self.0, CloneFlags::CLONE_NEWNET) {
@@ -121,18 +94,15 @@ impl Drop for ReturnGuard<'_> {
 }
 
 /// The bit of `CapEff` (proc_pid_status(5)).
-#[cfg(target_os = "linux")]
 const CAP_SYS_ADMIN: u64 = 1 << 21;
 
 /// Makes sure that this process may create networks. An unprivileged one calls [`leave`], because it may only return
 /// to a network that belongs to its own user namespace.
-#[cfg(target_os = "linux")]
 pub fn prepare() -> io::Result<()> {
     if is_privileged()? { Ok(()) } else { leave() }
 }
 
 /// Whether this process can create networks without a user namespace, in which it would have only its own id.
-#[cfg(target_os = "linux")]
 pub fn is_privileged() -> io::Result<bool> {
     let status = std::fs::read_to_string("/proc/self/status")?;
     let capabilities = status.lines().find_map(|line| line.strip_prefix("CapEff:"));
@@ -142,7 +112,6 @@ pub fn is_privileged() -> io::Result<bool> {
 
 /// Moves this process to a new network with only a loopback device. An unprivileged process also enters a new user
 /// namespace (user_namespaces(7)), in which it keeps its user id. Must be called before a second thread is started.
-#[cfg(target_os = "linux")]
 pub fn leave() -> io::Result<()> {
     enter_entirely(|| {
         // Root in a container may lack the capability.
@@ -157,7 +126,6 @@ pub fn leave() -> io::Result<()> {
 /// Enters namespaces, but none at all if a later step of `enter` fails: a child process tries them first, because there is no
 /// way back. Ubuntu 24.04 creates a user namespace for everybody and then refuses its ids. Must be called in a single-threaded
 /// process.
-#[cfg(target_os = "linux")]
 pub fn enter_entirely(enter: impl Fn() -> io::Result<()>) -> io::Result<()> {
     // SAFETY: the process is single-threaded, and the child never returns.
     match unsafe { fork() }? {
@@ -176,7 +144,6 @@ pub fn enter_entirely(enter: impl Fn() -> io::Result<()>) -> io::Result<()> {
 
 /// Allows child processes to enter the networks that this one creates: an unprivileged process keeps only ambient
 /// capabilities (capabilities(7)) across execve(2). Nodes drop them.
-#[cfg(target_os = "linux")]
 fn raise_ambient_capabilities() -> io::Result<()> {
     // Version 3 of the header, this process; two words each of effective, permitted and inheritable capabilities.
     let (header, mut sets) = ([0x2008_0522_u32, 0], [[0_u32; 3]; 2]);
@@ -198,14 +165,12 @@ fn raise_ambient_capabilities() -> io::Result<()> {
 }
 
 /// Drops the ambient capabilities that [`leave`] raised.
-#[cfg(target_os = "linux")]
 pub fn give_up_rights() {
     // SAFETY: prctl(2) takes integers alone here.
     unsafe { libc::prctl(libc::PR_CAP_AMBIENT, libc::PR_CAP_AMBIENT_CLEAR_ALL, 0, 0, 0) };
 }
 
 /// Enters a new user namespace and `more` namespaces. Its user and group stay the same.
-#[cfg(target_os = "linux")]
 pub fn enter_user_namespace(more: CloneFlags) -> io::Result<()> {
     let (uid, gid) = (nix::unistd::geteuid(), nix::unistd::getegid());
     unshare(CloneFlags::CLONE_NEWUSER | more)?;

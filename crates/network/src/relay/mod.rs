@@ -202,7 +202,7 @@ impl Switch {
     fn admits(&mut self, (from, to): (usize, usize), head: &Head, data: &[u8]) -> bool {
         let (core, port) = (Arc::clone(&self.core), head.destination.port());
         let [link, back] = [(from, to), (to, from)].map(|(from, to)| &*core.directed(from, to).0);
-        let listening = || core.nodes[to].sockets[1].lock().listening(port, None);
+        let listening = || core.nodes[to].sockets[1].lock().listening(port);
         if !core.has_timers() {
             if head.is_request() && listening().is_some() {
                 core.trouble(LinkProblem::Undeclared { from: core.id(from), to: core.id(to), port });

@@ -60,8 +60,8 @@ impl Sockets {
         Self { network, own: Some(machine.address), is_container, ..Self::default() }
     }
 
-    /// How `port` is listened on, on loopback or at the machine's own address. `_known` is used on other systems.
-    pub fn listening(&mut self, port: u16, _known: Option<Listening>) -> Option<Listening> {
+    /// How `port` is listened on, on loopback or at the machine's own address.
+    pub fn listening(&mut self, port: u16) -> Option<Listening> {
         let asked = self.addresses(port).map(|place| match place {
             Some(place) => self.query(libc::IPPROTO_TCP, place, if place.is_ipv4() { ANY } else { ANY_V6 }),
             None => Ok(None),
@@ -332,19 +332,17 @@ mod tests {
     /// A port from `first` on that nobody uses. An ephemeral one may be in use at another address at the same time, and would be seen.
     fn unused_port(first: u16) -> u16 {
         let mut sockets = Sockets::default();
-        (first..).find(|port| sockets.listening(*port, None).or(sockets.receiving(*port)).is_none()).unwrap()
+        (first..).find(|port| sockets.listening(*port).or(sockets.receiving(*port)).is_none()).unwrap()
     }
 
     fn listeners_are_seen(cases: Cases, port: u16) {
         let mut sockets = Sockets::default();
         for (address, expected) in cases {
             let listener = TcpListener::bind((address, port)).unwrap();
-            assert_eq!(sockets.listening(port, None), Some(expected), "{address}");
+            assert_eq!(sockets.listening(port), Some(expected), "{address}");
             assert_eq!(proc::listening(port, None), Some(expected), "{address} by /proc");
             drop(listener);
-            closes(address, || {
-                sockets.listening(port, None).is_none() && proc::listening(port, None).is_none()
-            });
+            closes(address, || sockets.listening(port).is_none() && proc::listening(port, None).is_none());
         }
     }
 

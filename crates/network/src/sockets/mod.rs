@@ -1,18 +1,9 @@
 //! Queries the OS for sockets: which ports are listened on, and whether an end of a connection is still held.
-//! Connects to a node only where the OS offers no other way.
 
-#[cfg(target_os = "linux")]
 mod linux;
-#[cfg(not(target_os = "linux"))]
-mod other;
-
-#[cfg(target_os = "linux")]
 mod proc;
 
-#[cfg(target_os = "linux")]
 pub(super) use linux::Sockets;
-#[cfg(not(target_os = "linux"))]
-pub(super) use other::Sockets;
 
 /// How a port is listened on: on loopback, or at a machine's own address.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -37,7 +28,6 @@ pub(super) struct Sender {
 }
 
 /// One end of a TCP connection.
-#[cfg(target_os = "linux")]
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct ConnectionEnd {
     pub local: std::net::SocketAddr,

@@ -11,7 +11,6 @@ use std::sync::Arc;
 use std::task::{Context, Poll};
 use std::time::{Duration, Instant};
 
-#[cfg(target_os = "linux")]
 use nix::sys::socket::{setsockopt, sockopt::IpBindAddressNoPort};
 use socket2::{Domain, Protocol, Socket, Type};
 use tokio::net::TcpStream;
@@ -135,7 +134,6 @@ impl ConnectResult {
             let socket = network.run(|| Socket::new(Domain::for_address(address), Type::STREAM, protocol))?;
             socket.set_nonblocking(true)?;
             socket.set_tcp_nodelay(true)?;
-            #[cfg(target_os = "linux")]
             if let Some(from) = from {
                 // The kernel chooses the port at connect time, so that it can be shared by connections to
                 // different peers.

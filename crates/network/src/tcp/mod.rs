@@ -68,7 +68,7 @@ async fn run(link: Arc<Link>, accepted: Accepted, info: ConnectionInfo) {
             Dialled::Refused => {
                 reset_on_close(&near);
                 drop(near);
-                return core.on_refused(&link);
+                return core.check_port(link.to, &link.port);
             }
         }
     };

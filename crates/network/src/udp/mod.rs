@@ -18,7 +18,6 @@ use std::task::{Context, Poll, Waker};
 
 use parking_lot::{Mutex, RwLock};
 
-#[cfg(target_os = "linux")]
 use nix::sys::socket::{setsockopt, sockopt::RcvBufForce};
 use socket2::{Domain, Protocol, SockRef, Socket, Type};
 use tokio::io::ReadBuf;
@@ -179,10 +178,7 @@ pub(super) fn bound(site: &Site) -> io::Result<Socket> {
 
 /// Best effort: with a smaller buffer, bursts lose more datagrams.
 pub(super) fn enlarge(socket: &Socket) {
-    #[cfg(target_os = "linux")]
     let forced = setsockopt(socket, RcvBufForce, &RECEIVED).is_ok();
-    #[cfg(not(target_os = "linux"))]
-    let forced = false;
     if !forced {
         let _ = socket.set_recv_buffer_size(RECEIVED);
     }
@@ -220,8 +216,7 @@ mod tests {
         let receiver = Plain::bind((Ipv4Addr::LOCALHOST, 0)).unwrap();
         let to = receiver.local_addr().unwrap();
         // A port that is free and stays free: nothing else uses this address.
-        let host =
-            if cfg!(target_os = "linux") { Ipv4Addr::new(127, 203, 0, 113) } else { Ipv4Addr::LOCALHOST };
+        let host = Ipv4Addr::new(127, 203, 0, 113);
         let any = SocketAddr::from((host, 0)).into();
         let address = bound(&any).unwrap().local_addr().unwrap().as_socket().unwrap();
         let port = Arc::new(Port::new(0, address.port()));

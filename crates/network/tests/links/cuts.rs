@@ -234,7 +234,6 @@ fn a_delay_holds_a_limited_amount_on_all_connections_together() {
     }
 }
 
-#[cfg(target_os = "linux")]
 #[test]
 fn a_connection_is_not_established_before_the_heal() {
     for (from, to) in [("A", "B"), ("B", "A")] {
@@ -257,7 +256,6 @@ fn a_connection_is_not_established_before_the_heal() {
     }
 }
 
-#[cfg(target_os = "linux")]
 #[test]
 fn a_connection_that_is_given_up_during_a_cut_never_arrives() {
     alone(|| {

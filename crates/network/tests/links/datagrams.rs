@@ -131,9 +131,7 @@ fn answers_to_other_sockets_pass_through_the_link() {
     let (question, from) = receive(&talk.b);
     assert_eq!(question, b"question");
     assert_ne!(from, talk.a_for_b);
-    if cfg!(target_os = "linux") {
-        assert_eq!(from.ip(), talk.a_for_b.ip(), "another socket of the same node");
-    }
+    assert_eq!(from.ip(), talk.a_for_b.ip(), "another socket of the same node");
     talk.b.send_to(b"answer", from).unwrap();
     // Connected, so it only receives datagrams from B's own address.
     assert_eq!(asker.recv(&mut [0; 16]).unwrap(), 6);
@@ -383,7 +381,6 @@ fn a_rate_limit_queues_datagrams_and_then_drops_them() {
     assert!(out.throttled_datagrams >= 4 && out.overflowed_datagrams >= 10, "{out:?}");
 }
 
-#[cfg(target_os = "linux")]
 #[test]
 fn a_reopened_socket_receives_datagrams() {
     alone(|| {
@@ -409,7 +406,6 @@ fn a_reopened_socket_receives_datagrams() {
     });
 }
 
-#[cfg(target_os = "linux")]
 #[test]
 fn datagrams_to_a_closed_port_are_refused() {
     alone(|| {
@@ -445,7 +441,6 @@ fn datagrams_to_a_closed_port_are_refused() {
     });
 }
 
-#[cfg(target_os = "linux")]
 #[test]
 fn datagrams_of_a_dead_node_still_arrive_from_its_address() {
     let talk = talk();
@@ -477,11 +472,8 @@ fn a_new_socket_for_each_datagram_does_not_leak() {
             // Kept open, so that each gets a different port.
             held.push(asker);
         }
-        #[cfg(target_os = "linux")]
-        {
-            let open = std::fs::read_dir("/proc/self/fd").unwrap().count();
-            assert!(open < held.len() + 512 + 100, "{open} descriptors");
-        }
+        let open = std::fs::read_dir("/proc/self/fd").unwrap().count();
+        assert!(open < held.len() + 512 + 100, "{open} descriptors");
         asker.send_to(b"still here", talk.b_for_a).unwrap();
         let (text, from) = receive(&talk.b);
         assert_eq!(text, b"still here");

@@ -6,7 +6,6 @@ mod loopback;
 mod nodes;
 mod pace;
 mod programs;
-#[cfg(target_os = "linux")]
 mod relay;
 mod router;
 mod support;
@@ -42,7 +41,6 @@ fn bytes_pass_both_ways_and_are_counted() {
     wait_until("the count", || (bench.out(), bench.back()) == (out, back));
 }
 
-#[cfg(target_os = "linux")]
 #[test]
 fn a_link_has_the_port_of_its_node_and_a_different_address() {
     let (first, second) = (bind(free_port()), bind(free_port()));

@@ -2,11 +2,9 @@
 
 use std::io::{ErrorKind, Read, Write};
 use std::net::{SocketAddr, TcpStream};
-#[cfg(target_os = "linux")]
 use std::thread;
 
 use network::{Addressing, Endpoint, Network, Options};
-#[cfg(target_os = "linux")]
 use network::{BypassReport, LinkProblem};
 
 use super::support::*;
@@ -54,7 +52,6 @@ fn connections_to_a_paused_node_are_accepted_by_the_kernel() {
     expect_bytes(&mut node, b"when you wake up");
 }
 
-#[cfg(target_os = "linux")]
 #[test]
 fn a_node_that_is_down_behind_a_cut_is_silent_not_refusing() {
     alone(|| {
@@ -94,7 +91,6 @@ fn a_node_on_the_other_loopback_address_is_reached() {
     expect_bytes(&mut node, b"six");
 }
 
-#[cfg(target_os = "linux")]
 #[test]
 fn a_node_that_listens_on_all_addresses_is_reported() {
     let bench = bench_with(&Options::default(), "0.0.0.0");
@@ -109,7 +105,6 @@ fn a_node_that_listens_on_all_addresses_is_reported() {
     assert_eq!(bench.network.link_problems(), []);
 }
 
-#[cfg(target_os = "linux")]
 #[test]
 #[ignore = "slow tier: needs bash"]
 fn a_node_that_bypasses_its_link_is_reported() {

@@ -19,14 +19,6 @@ use workload::Workload;
 use workload::fault::roster::FIRST_PORT;
 use workload::fault::world::Way;
 
-/// What lets the harness create a network for each node, where that is commonly forbidden.
-const HOW_TO_ALLOW_NETWORKS: &str = if cfg!(target_os = "linux") {
-    "On Ubuntu 24.04 and on GitHub's runners, allow it with `sudo sysctl kernel.apparmor_restrict_unprivileged_userns=0`. In \
-     Docker, start the container with `--security-opt seccomp=unconfined --security-opt apparmor=unconfined`. See docs/guides/ci.md"
-} else {
-    "Only Linux has network namespaces"
-};
-
 /// The first port of each node.
 pub(super) fn reserve(workload: &Workload, has_networks: bool) -> Result<PortBlock, String> {
     let (cluster, layout, count) = (&workload.cluster, workload.layout(), workload.roster.len());
@@ -46,7 +38,7 @@ pub(super) fn reserve(workload: &Workload, has_networks: bool) -> Result<PortBlo
         let count = u16::try_from(count).unwrap_or(u16::MAX);
         return ports::allocate_with(count, cluster.port, &offsets).map_err(|error| error.to_string());
     };
-    Err(format!("{why} not supported here. {HOW_TO_ALLOW_NETWORKS}"))
+    Err(format!("{why} not supported here. `harness doctor` says how to allow it"))
 }
 
 pub(super) struct Local {

@@ -57,7 +57,7 @@ impl MemoryWatch {
 /// taken, although the large tables of the next step cannot use it. From now on it maps each large table by itself, for the same reason.
 pub fn release() {
     // SAFETY: mallopt(3) and malloc_trim(3) have no preconditions.
-    #[cfg(all(target_os = "linux", target_env = "gnu"))]
+    #[cfg(target_env = "gnu")]
     unsafe {
         libc::mallopt(libc::M_MMAP_THRESHOLD, 1 << 20);
         libc::malloc_trim(0)

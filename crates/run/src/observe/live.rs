@@ -33,11 +33,8 @@ const NICE: libc::c_int = 10;
 
 /// Lets the nodes have the CPU before this thread and those that it starts.
 pub fn yield_to_nodes() {
-    // SAFETY: setpriority(2) takes no pointers. On Linux it affects only this thread, and elsewhere the whole process.
-    #[cfg(target_os = "linux")]
-    unsafe {
-        libc::setpriority(libc::PRIO_PROCESS, 0, NICE)
-    };
+    // SAFETY: setpriority(2) takes no pointers. It affects only this thread.
+    unsafe { libc::setpriority(libc::PRIO_PROCESS, 0, NICE) };
 }
 
 /// One look at a time, each on a thread of its own. Nobody waits for the last one.

@@ -19,10 +19,7 @@ const NAP: Duration = Duration::from_millis(100);
 const SHORTEST: Duration = Duration::from_secs(1);
 
 /// A clock that goes on while the machine sleeps.
-#[cfg(target_os = "linux")]
 const REAL: ClockId = ClockId::CLOCK_BOOTTIME;
-#[cfg(not(target_os = "linux"))]
-const REAL: ClockId = ClockId::CLOCK_MONOTONIC;
 
 /// Records suspensions until it is dropped, also one that has ended just then.
 pub struct SuspensionWatch(Option<(Sender<()>, JoinHandle<()>)>);

@@ -19,7 +19,7 @@ use crate::finish::outcome::Outcome;
 use crate::folder::Folder;
 use crate::options::Options;
 use crate::phases;
-use simulator::Ending;
+use simulator::{Ending, Job};
 use workload::{Overrides, Workload};
 
 /// In this file the second harness hands over its outcome, and when its history began by the simulated clock.
@@ -33,6 +33,28 @@ pub fn date_s(folder: &Path) -> Option<u64> {
     serde_json::from_slice::<Record>(&fs::read(folder.join(record::FILE_NAME)).ok()?)
         .ok()
         .map(|it| it.date_s())
+}
+
+/// Simulates a trivial program.
+///
+/// # Errors
+/// Why this machine cannot.
+pub fn probe(options: &Options) -> Result<(), String> {
+    let start = || {
+        Session::start(&Job {
+            argv: vec![std::env::current_exe()?.display().to_string(), "--version".to_owned()],
+            cwd: "/".into(),
+            folder: tempfile::tempdir()?.keep(),
+            place: record::place(),
+            is_scratch: true,
+            ..Job::default()
+        })
+    };
+    match start().map_err(|error: io::Error| error.to_string())?.report(options)?.map(|it| it.ending) {
+        Some(Ending::Exited) => Ok(()),
+        Some(Ending::Refused(why)) => Err(why),
+        _ => Err("the trial was interrupted".to_owned()),
+    }
 }
 
 /// The part of the second harness. Relative paths of the workload in `folder` refer to `file`.
@@ -81,7 +103,7 @@ pub(crate) fn perform((workload, options, folder): (&Workload, &Options, &Folder
         serde_json::from_str(&text.replace(&inside[1..inside.len() - 1], &outside[1..outside.len() - 1]))?;
     fs::remove_file(handover).and_then(|()| fs::remove_file(output))?;
     if workload.layout().of_nodes().any(|spec| spec.limits.memory.is_some()) {
-        let what = "in simulated time the limit on memory is checked once a second, so it does not see a shorter peak";
+        let what = "in simulated time the limits on memory, processes and disk are checked once a second, so they do not see a shorter peak";
         outcome.notes.push(what.to_owned());
     }
     if options.isolation.is_some() {

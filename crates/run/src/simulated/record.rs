@@ -59,12 +59,17 @@ pub struct Record {
     folders: BTreeMap<PathBuf, u32>,
 }
 
+/// Where programs see the folder of their run.
+pub fn place() -> PathBuf {
+    let is_empty = |folder: &&str| fs::read_dir(folder).is_ok_and(|mut entries| entries.next().is_none());
+    Path::new(COVERED.into_iter().find(is_empty).unwrap_or(COVERED[5])).join("simulated-run")
+}
+
 impl Record {
     pub fn new(workload: &Workload, options: &Options) -> io::Result<Self> {
         let (trial, sandbox) =
             (options.trial, options.isolation.as_ref().map(serde_json::to_string).transpose()?);
-        let is_empty = |folder: &&str| fs::read_dir(folder).is_ok_and(|mut entries| entries.next().is_none());
-        let place = Path::new(COVERED.into_iter().find(is_empty).unwrap_or(COVERED[5])).join("simulated-run");
+        let place = place();
         // The file of a search's trial has a random name, and will be gone. Nothing in it is relative.
         let file = if trial.is_none() { &workload.file } else { Path::new("trial.toml") };
         let argv = [&std::env::current_exe()?, Path::new("simulated"), Path::new("--"), &place, file];

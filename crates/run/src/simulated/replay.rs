@@ -16,7 +16,7 @@ use simulator::{Ending, Job};
 
 /// The most changes that are named.
 const NAMED: usize = 5;
-const USUAL_CAUSES: &str = "It may depend on files that the run has left outside its folder, or on a source of chance that docs/guides/simulated-time.md lists";
+const USUAL_CAUSES: &str = "It may depend on files that the run has left outside its folder, or on a source of chance that `harness manual simulated-time` lists";
 
 /// A simulated run.
 pub struct Original {

@@ -86,7 +86,7 @@ pub fn system(
         false => machine::build(networks(workload))
             .map_err(|error| {
                 notes.push(format!(
-                    "the nodes shared this machine's network, because private ones are not supported here ({error}): connections \
+                    "the nodes shared this machine's network, because private ones are not supported here ({error}; see `harness doctor`): connections \
                      that bypass the links are reported, but not prevented, and multicast and broadcast are not detected"
                 ));
             })

@@ -6,6 +6,10 @@ use std::io;
 
 use libc::*;
 use network::AWAIT_PORTS;
+use tracer::old_calls::{
+    SYS_access, SYS_alarm, SYS_epoll_wait, SYS_link, SYS_lstat, SYS_mkdir, SYS_open, SYS_pause, SYS_poll,
+    SYS_rename, SYS_rmdir, SYS_select, SYS_stat, SYS_time, SYS_unlink,
+};
 use tracer::ptrace::{Call, Tid};
 use tracer::seccomp::{Filter, If};
 
@@ -26,7 +30,7 @@ const STOPS: &[(c_long, &str)] = named![
     SYS_pwritev2, SYS_accept, SYS_accept4, SYS_bind, SYS_listen, SYS_connect,
     SYS_open, SYS_openat, SYS_execve, SYS_execveat, SYS_utimensat, SYS_fsync, SYS_fdatasync, SYS_flock,
     SYS_rename, SYS_renameat, SYS_renameat2, SYS_mkdir, SYS_mkdirat, SYS_rmdir, SYS_unlink, SYS_unlinkat, SYS_link, SYS_linkat,
-    SYS_stat, SYS_lstat, SYS_fstat, SYS_newfstatat, SYS_statx, SYS_access,
+    SYS_stat, SYS_lstat, SYS_fstat, SYS_newfstatat, SYS_statx, SYS_access, SYS_faccessat,
     SYS_nanosleep, SYS_clock_nanosleep, SYS_sched_yield, SYS_clock_gettime, SYS_gettimeofday, SYS_time,
     SYS_timerfd_settime, SYS_timerfd_gettime, SYS_timer_settime, SYS_timer_gettime, SYS_timer_delete, SYS_timer_getoverrun,
     SYS_setitimer, SYS_getitimer, SYS_alarm,
@@ -123,7 +127,9 @@ impl Simulation<'_> {
             SYS_openat => arguments[2] as c_int & O_CREAT != 0,
             // The first program makes folders for whatever is mounted on the machine.
             SYS_mkdir | SYS_mkdirat | SYS_rmdir | SYS_unlink | SYS_unlinkat => !self.is_of_first(tid),
-            SYS_stat | SYS_lstat | SYS_fstat | SYS_newfstatat | SYS_statx | SYS_access => false,
+            SYS_stat | SYS_lstat | SYS_fstat | SYS_newfstatat | SYS_statx | SYS_access | SYS_faccessat => {
+                false
+            }
             SYS_execve | SYS_ptrace | SYS_getrandom | SYS_sysinfo => false,
             _ => STOPS.iter().any(|(stop, _)| *stop == number),
         }

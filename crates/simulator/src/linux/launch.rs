@@ -44,8 +44,8 @@ fn wait_for_caller() {
 
 fn refused(error: &io::Error) -> io::Error {
     io::Error::other(format!(
-        "simulated time needs user namespaces with their own /proc, and ptrace, which this machine refuses ({error}); docs/guides/ci.md \
-         says how to allow them"
+        "simulated time needs user namespaces with their own /proc, and ptrace, which this machine refuses ({error}); \
+         `harness doctor` says how to allow them"
     ))
 }
 
@@ -78,6 +78,7 @@ fn simulate(job: &Job) -> io::Result<Report> {
     nix::sys::prctl::set_pdeathsig(Signal::SIGKILL)?;
     sockets::probe()?;
     let mut simulation = Simulation::new(job)?;
+    trap_counter()?;
     let first = mount_all(job).and_then(|()| start_first(job)).map_err(|error| refused(&error))?;
     let (_, most) = getrlimit(Resource::RLIMIT_NOFILE)?;
     setrlimit(Resource::RLIMIT_NOFILE, most, most)?;
@@ -90,6 +91,16 @@ fn simulate(job: &Job) -> io::Result<Report> {
     };
     let written = simulation.inputs.iter().filter(is_stamped).cloned().collect();
     Ok(Report { ending, now: simulation.now, steps, hash, inputs: simulation.inputs, written })
+}
+
+/// Has each reading of the processor's counter stop its thread. The simulator has this too, and so must not read a clock: to switch
+/// it for each stop is slow in a virtual machine.
+fn trap_counter() -> io::Result<()> {
+    // SAFETY: all arguments are numbers.
+    match unsafe { libc::prctl(libc::PR_SET_TSC, libc::PR_TSC_SIGSEGV, 0, 0, 0) } {
+        0 => Ok(()),
+        _ => Err(io::Error::other("simulated time on ARM needs Linux 6.12 or later")),
+    }
 }
 
 fn mount_all(job: &Job) -> io::Result<()> {
@@ -113,9 +124,6 @@ fn start_first(job: &Job) -> io::Result<Tid> {
     command.args(arguments).env_clear().envs(&job.env).current_dir(&job.cwd);
     nix::sys::stat::umask(nix::sys::stat::Mode::from_bits_truncate(job.umask));
     command.stdin(Stdio::null()).stdout(output.try_clone()?).stderr(output);
-    // The simulator has this too, and so must not read a clock: to switch it for each stop is slow in a virtual machine.
-    // SAFETY: all arguments are numbers.
-    unsafe { libc::prctl(libc::PR_SET_TSC, libc::PR_TSC_SIGSEGV, 0, 0, 0) };
     // SAFETY: the process has one thread, and the closure runs in place.
     let ForkResult::Parent { child } = (unsafe { fork() })? else {
         eprintln!("error: {program}: {}", unsafe { command.pre_exec(enter) }.exec());

@@ -269,9 +269,9 @@ impl Simulation<'_> {
         for process in self.processes.keys().filter(|process| self.label(**process).is_some()) {
             process.signal(libc::SIGSTOP);
             for tid in self.threads_of(*process) {
-                if let Some((_, mut all)) = self.threads[&tid].entry.as_ref().zip(tid.registers()) {
-                    (all.rax, all.orig_rax, all.rip) = (all.orig_rax, u64::MAX, all.rip - 2);
-                    tid.set_registers(&all);
+                if let Some((_, all)) = self.threads[&tid].entry.as_ref().zip(tid.registers()) {
+                    tid.set_registers(&crate::arch::rewind(all));
+                    tid.cancel();
                 }
                 // SAFETY: the request has no data.
                 let _ = unsafe { tid.request(libc::PTRACE_DETACH, 0, 0) };

@@ -1,4 +1,4 @@
-//! The simulator for Linux on x86-64. Most files add one kind of work to the [`state::Simulation`].
+//! The simulator itself. Most files add one kind of work to the [`state::Simulation`].
 
 mod calls;
 mod clock;

@@ -89,17 +89,28 @@ impl Simulation<'_> {
                     self.hold_for_tracer(tid, AT_RETURN)?;
                 }
             }
-            libc::PTRACE_GETREGS => {
-                let mut words = [0_u64; size_of::<libc::user_regs_struct>() / 8];
-                // SAFETY: `words` has room for all registers.
-                let _ = unsafe { tid.request(request, 0, words.as_mut_ptr() as u64) };
-                call.tid.write_words(data, &words);
+            libc::PTRACE_GETREGSET | libc::PTRACE_SETREGSET => {
+                if pass_registers(call, tid).is_none() {
+                    return Ok(fail(libc::ESRCH));
+                }
             }
-            libc::PTRACE_POKEUSER => tid.set_register(address as usize, data),
+            // SAFETY: `data` is a number.
+            libc::PTRACE_POKEUSER => drop(unsafe { tid.request(request, address as usize, data) }),
             // It is asked for after an exec, and the ends of the other threads have been reported.
             libc::PTRACE_GETEVENTMSG => drop(call.tid.write_words(data, &[tid.0 as u64])),
             _ => return self.refuse(call.tid, &format!("uses the request {request} of ptrace")),
         }
         Ok(Served::Return(0))
     }
+}
+
+/// Carries out a tracer's request to read or write registers of `tid`.
+fn pass_registers(call: &Call, tid: Tid) -> Option<()> {
+    let [request, _, kind, list, ..] = call.arguments;
+    let [address, length] = call.tid.read_words(list, 2)?[..] else { return None };
+    let mut bytes = call.tid.read_bytes(address, size_of::<libc::user_regs_struct>().min(length as usize))?;
+    let mut own = libc::iovec { iov_base: bytes.as_mut_ptr().cast(), iov_len: bytes.len() };
+    // SAFETY: the kernel writes at most the stated length.
+    unsafe { tid.request(request as libc::c_long, kind as usize, &raw mut own as u64) }.ok()?;
+    call.tid.write(address, &bytes)
 }

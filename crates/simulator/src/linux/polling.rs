@@ -49,6 +49,9 @@ impl Simulation<'_> {
     /// `None`: the call only asks whether there is something to do, or there is nothing.
     fn subject(&self, &Call { tid, number, arguments: [first, second, ..], .. }: &Call) -> Option<Subject> {
         use libc::*;
+        use tracer::old_calls::{
+            SYS_access, SYS_link, SYS_lstat, SYS_mkdir, SYS_open, SYS_rename, SYS_rmdir, SYS_stat, SYS_unlink,
+        };
         match number {
             SYS_write | SYS_writev | SYS_pwrite64 | SYS_pwritev | SYS_pwritev2 | SYS_sendto | SYS_sendmsg
             | SYS_sendmmsg | SYS_sendfile => {
@@ -68,8 +71,8 @@ impl Simulation<'_> {
             SYS_getrandom => Some(Subject::NewData),
             SYS_open | SYS_stat | SYS_lstat | SYS_access | SYS_mkdir | SYS_rmdir | SYS_unlink
             | SYS_rename | SYS_link => tid.read_path(first).map(Subject::Path),
-            SYS_openat | SYS_newfstatat | SYS_statx | SYS_mkdirat | SYS_unlinkat | SYS_renameat
-            | SYS_renameat2 | SYS_linkat => tid.read_path(second).map(Subject::Path),
+            SYS_openat | SYS_newfstatat | SYS_statx | SYS_faccessat | SYS_mkdirat | SYS_unlinkat
+            | SYS_renameat | SYS_renameat2 | SYS_linkat => tid.read_path(second).map(Subject::Path),
             _ => None,
         }
     }

@@ -5,6 +5,7 @@ use std::os::fd::AsRawFd as _;
 
 use libc::{POLLIN, POLLOUT, POLLPRI, c_int, c_short};
 use nix::errno::Errno;
+use tracer::old_calls;
 use tracer::ptrace::Call;
 
 use super::clock::{self, MICRO, MILLI, NEVER, RETRY};
@@ -28,11 +29,11 @@ fn watched(&Call { tid, number, arguments: [a, b, c, d, ..], .. }: &Call) -> Opt
     let count =
         |argument: u64| Some(argument as u32).filter(|count| *count <= MOST).map(|count| count as usize);
     match number {
-        libc::SYS_poll | libc::SYS_ppoll => {
+        old_calls::SYS_poll | libc::SYS_ppoll => {
             let used = tid.read_words(a, count(b)?)?.into_iter().filter(|word| *word as c_int >= 0);
             Some(used.map(|word| (word, (word >> 32) as c_short)).collect())
         }
-        libc::SYS_select | libc::SYS_pselect6 => {
+        old_calls::SYS_select | libc::SYS_pselect6 => {
             let (mut all, count) = (Vec::new(), count(a)?);
             for (set, events) in
                 [(b, POLLIN), (c, POLLOUT), (d, POLLPRI)].into_iter().filter(|(set, _)| *set != 0)
@@ -53,9 +54,9 @@ impl Simulation<'_> {
         let (call, tid) = (&entry.call, entry.call.tid);
         // The index of the timeout, and the unit of its fraction if it is an address. Else it is in milliseconds.
         let (index, unit) = match call.number {
-            libc::SYS_poll => (2, None),
+            old_calls::SYS_poll => (2, None),
             libc::SYS_ppoll => (2, Some(1)),
-            libc::SYS_select => (4, Some(MICRO)),
+            old_calls::SYS_select => (4, Some(MICRO)),
             libc::SYS_pselect6 => (4, Some(1)),
             libc::SYS_epoll_pwait2 => (3, Some(1)),
             _ => (3, None),
@@ -79,7 +80,7 @@ impl Simulation<'_> {
         let is_signalled = self.thread(tid)?.is_signalled;
         let are_ready = if is_signalled { Vec::new() } else { ready(&files) };
         let (is_ready, is_select) =
-            (are_ready.contains(&true), matches!(call.number, libc::SYS_select | libc::SYS_pselect6));
+            (are_ready.contains(&true), matches!(call.number, old_calls::SYS_select | libc::SYS_pselect6));
         if are_ready
             .iter()
             .zip(&files)
@@ -104,7 +105,7 @@ impl Simulation<'_> {
         if store_rest(self.now).is_some() {
             return Ok(Served::Run);
         }
-        if let (libc::SYS_poll, [address, count, ..]) = (call.number, call.arguments) {
+        if let (old_calls::SYS_poll, [address, count, ..]) = (call.number, call.arguments) {
             let all = tid.read_words(address, count as u32 as usize).unwrap_or_default();
             tid.write_words(address, &Vec::from_iter(all.iter().map(|with_result| with_result << 16 >> 16)));
         }

@@ -111,7 +111,7 @@ impl Simulation<'_> {
     /// The resident bytes of all processes.
     fn memory(&self) -> u64 {
         let pages = |process: &Tid| text(*process, "statm").split(' ').nth(1)?.parse::<u64>().ok();
-        self.processes.keys().filter_map(pages).sum::<u64>() * 4096
+        self.processes.keys().filter_map(pages).sum::<u64>() * tracer::page_size()
     }
 
     /// Computation takes no simulated time, so a thread that does little else would keep the run from ending. `used`: its CPU time.
@@ -165,20 +165,15 @@ impl Simulation<'_> {
     pub fn attempt(&mut self, call: &Call, changed: &[(usize, u64)]) -> Turn<Option<i64>> {
         let tid = call.tid;
         changed.iter().for_each(|(index, value)| tid.set_argument(*index, *value));
-        self.interrupt(tid)?;
+        tid.interrupt();
+        let result = self.complete(tid)?;
         changed.iter().for_each(|(index, _)| tid.set_argument(*index, call.arguments[*index]));
-        let result = tid.result().ok_or(Halt::Gone)?;
         let would_sleep = RESTARTS.contains(&result) || result == -i64::from(libc::EINTR);
         Ok(if would_sleep && self.repeat(tid)? { None } else { Some(result) })
     }
 
-    /// Lets a thread go on to the end of its call, from where that can be [repeated](Self::repeat).
-    pub fn interrupt(&mut self, tid: Tid) -> Turn<()> {
-        tid.interrupt();
-        self.advance(tid, Stop::Interrupted)
-    }
-
-    /// Puts a thread before the call that it has attempted, unless a signal interrupts that.
+    /// Puts a thread before the call that it has completed, unless a signal interrupts that. It must have been sent an interrupt
+    /// since the call began, as only then the kernel looks whether to repeat one.
     pub fn repeat(&mut self, tid: Tid) -> Turn<bool> {
         if self.is_interrupted(tid)? {
             return Ok(false);

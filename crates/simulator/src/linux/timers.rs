@@ -5,6 +5,7 @@ use std::io::Read as _;
 use std::os::fd::AsRawFd as _;
 
 use libc::c_int;
+use tracer::old_calls;
 use tracer::ptrace::{Call, Tid};
 
 use super::clock::{self, MICRO, NEVER, SECOND};
@@ -59,7 +60,7 @@ impl Simulation<'_> {
                 tid.write_words(c, &[0; 4]);
                 return Ok(Served::Return(0));
             }
-            libc::SYS_alarm => {
+            old_calls::SYS_alarm => {
                 let (left, _) = self.setting(process, Name::Alarm);
                 self.set(
                     process,

@@ -164,7 +164,10 @@ impl Simulation<'_> {
             entry.moved += result.max(0) as u64;
             let is_full = result == -i64::from(libc::EAGAIN);
             let goes_on = is_full || result > 0 && entry.moved < count;
-            if !(goes_on && self.interrupt(tid).and_then(|()| self.repeat(tid))?) {
+            if goes_on {
+                tid.interrupt();
+            }
+            if !(goes_on && self.repeat(tid)?) {
                 tid.set_result(match entry.moved {
                     0 if is_full => -i64::from(libc::EINTR),
                     0 => result,

@@ -1,6 +1,6 @@
 //! What tracing costs: writes, syncs and readings of the clock, each beside the same call in an untraced process.
 //!
-//! `cargo bench -p tracer`
+//! `cargo bench -p fault-harness-tracer`
 
 use std::fs::File;
 use std::hint::black_box;

@@ -5,7 +5,6 @@
 //! there is a reason. It shares the memory and the descriptors of this process, so it copies nothing and keeps nothing open,
 //! and the kernel kills it when the thread ends.
 
-use std::arch::asm;
 use std::io;
 use std::os::fd::{AsFd as _, AsRawFd as _, BorrowedFd, OwnedFd};
 use std::ptr::null_mut;
@@ -13,6 +12,7 @@ use std::time::Duration;
 
 use super::system::{checked, descriptor, uninterrupted};
 use super::tracee::Tid;
+use crate::arch::bare;
 
 const STACK_BYTES: usize = 32 << 10;
 
@@ -102,42 +102,24 @@ impl Drop for Bell {
     }
 }
 
-/// The bell's process. `argument` has the parent's pid in its upper half, and the descriptor to poll in the lower.
+/// The bell's process. `argument` has the parent's pid in its upper half, and the descriptor to poll in the lower. It shares
+/// `errno` with the tracer's thread, so it makes its calls itself.
 extern "C" fn ring(argument: *mut libc::c_void) -> libc::c_int {
     let (parent, fd) = (argument as i64 >> 32, argument as i32);
     let mut reasons = libc::pollfd { fd, events: libc::POLLIN, revents: 0 };
     // SAFETY: the only addresses are those of a constant and of `reasons`.
     unsafe {
-        bare(libc::SYS_prctl, libc::PR_SET_PDEATHSIG as i64, libc::SIGKILL as i64, 0);
-        if bare(libc::SYS_getppid, 0, 0, 0) != parent {
+        bare(libc::SYS_prctl, [libc::PR_SET_PDEATHSIG as i64, libc::SIGKILL as i64, 0, 0]);
+        if bare(libc::SYS_getppid, [0, 0, 0, 0]) != parent {
             return 0;
         }
-        bare(libc::SYS_prctl, libc::PR_SET_NAME as i64, c"tracer-bell".as_ptr() as i64, 0);
+        bare(libc::SYS_prctl, [libc::PR_SET_NAME as i64, c"tracer-bell".as_ptr() as i64, 0, 0]);
         // A group gets SIGHUP if it is orphaned while one of its members is stopped.
-        bare(libc::SYS_setpgid, 0, 0, 0);
-        let own = bare(libc::SYS_getpid, 0, 0, 0);
+        bare(libc::SYS_setpgid, [0, 0, 0, 0]);
+        let own = bare(libc::SYS_getpid, [0, 0, 0, 0]);
         loop {
-            bare(libc::SYS_poll, &raw mut reasons as i64, 1, -1);
-            bare(libc::SYS_kill, own, libc::SIGSTOP as i64, 0);
+            bare(libc::SYS_ppoll, [&raw mut reasons as i64, 1, 0, 0]);
+            bare(libc::SYS_kill, [own, libc::SIGSTOP as i64, 0, 0]);
         }
     }
-}
-
-/// A system call without the C library, whose `errno` the bell shares with the tracer's thread.
-///
-/// # Safety
-/// The arguments are valid for the call.
-unsafe fn bare(number: i64, first: i64, second: i64, third: i64) -> i64 {
-    let result;
-    // SAFETY: the kernel changes only the registers that are named here.
-    unsafe {
-        asm!(
-            "syscall",
-            inlateout("rax") number => result,
-            in("rdi") first, in("rsi") second, in("rdx") third,
-            lateout("rcx") _, lateout("r11") _,
-            options(nostack),
-        );
-    }
-    result
 }

@@ -4,6 +4,7 @@ use std::io;
 
 use libc::c_long;
 
+use crate::arch::old_calls;
 use crate::seccomp::{Filter, If, Rule};
 use crate::settings::Traced;
 
@@ -32,22 +33,22 @@ const DISK: &[Rule] = &[
     (libc::SYS_msync, &[If::AnyBit(2, libc::MS_SYNC)]),
     (libc::SYS_sync, &[]),
     (libc::SYS_syncfs, &[]),
-    (libc::SYS_open, &[If::AnyBit(1, CHANGES_NAME)]),
+    (old_calls::SYS_open, &[If::AnyBit(1, CHANGES_NAME)]),
     (libc::SYS_openat, &[If::AnyBit(2, CHANGES_NAME)]),
     (libc::SYS_openat2, &[]),
-    (libc::SYS_creat, &[]),
-    (libc::SYS_mkdir, &[]),
+    (old_calls::SYS_creat, &[]),
+    (old_calls::SYS_mkdir, &[]),
     (libc::SYS_mkdirat, &[]),
-    (libc::SYS_mknod, &[]),
+    (old_calls::SYS_mknod, &[]),
     (libc::SYS_mknodat, &[]),
-    (libc::SYS_link, &[]),
+    (old_calls::SYS_link, &[]),
     (libc::SYS_linkat, &[]),
-    (libc::SYS_symlink, &[]),
+    (old_calls::SYS_symlink, &[]),
     (libc::SYS_symlinkat, &[]),
-    (libc::SYS_unlink, &[]),
+    (old_calls::SYS_unlink, &[]),
     (libc::SYS_unlinkat, &[]),
-    (libc::SYS_rmdir, &[]),
-    (libc::SYS_rename, &[]),
+    (old_calls::SYS_rmdir, &[]),
+    (old_calls::SYS_rename, &[]),
     (libc::SYS_renameat, &[]),
     (libc::SYS_renameat2, &[]),
     (libc::SYS_io_submit, &[]),
@@ -72,7 +73,7 @@ const CLOCK: &[Rule] = &[
         ],
     ),
     (libc::SYS_gettimeofday, &[]),
-    (libc::SYS_time, &[]),
+    (old_calls::SYS_time, &[]),
     // The commands with a deadline are 9, 11 and 13, which have the bits 8 and 1, and 6.
     (libc::SYS_futex, &[If::AnyBit(1, 8), If::AnyBit(1, 1), If::NotNull(3)]),
     (libc::SYS_futex, &[If::AnyBit(1, 4), If::AnyBit(1, 2), If::NoBit(1, 1), If::NotNull(3)]),

@@ -1,4 +1,4 @@
-//! The tracer for Linux on x86-64.
+//! The tracer itself.
 
 mod bell;
 mod clock;

@@ -3,13 +3,14 @@
 //! SIGKILL can end a thread at any moment, also in a stop. Requests then fail, and the next wait reports its end.
 
 use std::io;
-use std::mem::{MaybeUninit, offset_of};
 use std::path::PathBuf;
 
 use libc::{c_int, c_long, user_regs_struct};
 
 use super::system::{checked, uninterrupted};
+use crate::arch;
 
+/// The least size of a page.
 const PAGE: u64 = 4096;
 
 /// A thread, by its id in the tracer's pid namespace.
@@ -92,10 +93,7 @@ impl Tid {
     /// If the request writes to `data`, that is the address of enough memory.
     pub unsafe fn request(self, request: impl Into<c_long>, address: usize, data: u64) -> io::Result<()> {
         // SAFETY: the caller's promise.
-        checked(unsafe {
-            libc::syscall(libc::SYS_ptrace, request.into(), c_long::from(self.0), address, data)
-        })
-        .map(drop)
+        unsafe { arch::request(self.0, request, address, data) }
     }
 
     /// Traces it and all that it starts. The kernel kills them when the calling thread ends.
@@ -145,19 +143,23 @@ impl Tid {
         self.resume(0);
     }
 
-    /// At [`Event::Call`]: the call is not carried out, and returns this.
+    /// At [`Event::Call`]: the call is not carried out.
+    pub fn cancel(self) {
+        arch::cancel(self.0);
+    }
+
+    /// The same, and it returns this.
     pub fn skip(self, result: i64) {
-        self.set_register(offset_of!(user_regs_struct, orig_rax), u64::MAX);
+        self.cancel();
         self.set_result(result);
     }
 
     pub fn set_result(self, result: i64) {
-        self.set_register(offset_of!(user_regs_struct, rax), result as u64);
+        arch::set_result(self.0, result as u64);
     }
 
     pub fn set_registers(self, all: &user_regs_struct) {
-        // SAFETY: the kernel only reads them.
-        let _ = unsafe { self.request(libc::PTRACE_SETREGS, 0, std::ptr::from_ref(all) as u64) };
+        arch::set_registers(self.0, all);
     }
 
     /// An entry of its auxiliary vector (getauxval(3)).
@@ -174,29 +176,12 @@ impl Tid {
     }
 
     pub fn registers(self) -> Option<user_regs_struct> {
-        let mut registers = MaybeUninit::<user_regs_struct>::uninit();
-        // SAFETY: the kernel fills in the whole struct if the request succeeds.
-        unsafe {
-            self.request(libc::PTRACE_GETREGS, 0, registers.as_mut_ptr() as u64).ok()?;
-            Some(registers.assume_init())
-        }
+        arch::registers(self.0)
     }
 
-    pub fn set_register(self, offset: usize, value: u64) {
-        // SAFETY: `data` is a number.
-        let _ = unsafe { self.request(libc::PTRACE_POKEUSER, offset, value) };
-    }
-
+    /// After the call has returned, `index` must not be 0.
     pub fn set_argument(self, index: usize, value: u64) {
-        let offsets = [
-            offset_of!(user_regs_struct, rdi),
-            offset_of!(user_regs_struct, rsi),
-            offset_of!(user_regs_struct, rdx),
-            offset_of!(user_regs_struct, r10),
-            offset_of!(user_regs_struct, r8),
-            offset_of!(user_regs_struct, r9),
-        ];
-        self.set_register(offsets[index], value);
+        arch::set_argument(self.0, index, value);
     }
 
     /// Whether it was killed in its stop. It then does not carry out the call at which it had stopped.
@@ -206,14 +191,13 @@ impl Tid {
 
     /// At [`Event::Call`].
     pub fn call(self) -> Option<Call> {
-        let all = self.registers()?;
-        let arguments = [all.rdi, all.rsi, all.rdx, all.r10, all.r8, all.r9];
-        Some(Call { tid: self, number: all.orig_rax as c_long, arguments, origin: all.rip, stack: all.rsp })
+        let (number, arguments, origin, stack) = arch::call(self.0)?;
+        Some(Call { tid: self, number, arguments, origin, stack })
     }
 
     /// At [`Event::Return`]; negative for an error.
     pub fn result(self) -> Option<i64> {
-        self.registers().map(|all| all.rax as i64)
+        arch::result(self.0).map(|result| result as i64)
     }
 
     /// After a fork, the new thread. After an exec, the id that the thread had before it took that of its process. Before an exit, the

@@ -30,14 +30,11 @@ impl Hash for Attributes {
 impl Attributes {
     pub fn of(file: &File) -> io::Result<Self> {
         let about = file.metadata()?;
-        #[cfg(target_os = "linux")]
         let extended = match crate::attributes::all(file) {
             // A folder that may not be read is held by its path only.
             Err(_) if about.is_dir() => BTreeMap::new(),
             extended => extended?,
         };
-        #[cfg(not(target_os = "linux"))]
-        let extended = BTreeMap::new();
         Ok(Self {
             mode: about.mode() & 0o7777,
             owner: (about.uid(), about.gid()),
@@ -47,7 +44,6 @@ impl Attributes {
     }
 
     fn apply(&self, file: &File) -> io::Result<()> {
-        #[cfg(target_os = "linux")]
         crate::attributes::set(file, &self.extended)?;
         self.modified.map_or(Ok(()), |time| file.set_modified(time))?;
         let about = file.metadata()?;

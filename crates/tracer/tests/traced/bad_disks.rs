@@ -4,6 +4,7 @@ use std::time::{Duration, Instant};
 
 use libc::{EBADF, EINVAL, EIO, ENOSPC, ENOSYS, SYS_fdatasync, SYS_fsync, SYS_write};
 use tracer::Disk;
+use tracer::old_calls::{SYS_creat, SYS_mkdir, SYS_open, SYS_symlink};
 
 use crate::node::{DISK, Node, wait_until};
 
@@ -30,12 +31,12 @@ fn a_sync_fails_where_the_kernels_would() {
     let node = Node::new(DISK);
     let puppet = node.puppet();
     puppet.open("log", 0);
-    let path_only = puppet.call(libc::SYS_open, &format!("'log {}", libc::O_PATH));
+    let path_only = puppet.call(SYS_open, &format!("'log {}", libc::O_PATH));
     assert_eq!(puppet.attempt(SYS_fsync, &path_only.to_string()), error(EBADF));
     assert_eq!(puppet.attempt(SYS_fsync, "999"), error(EBADF));
     assert_eq!(puppet.attempt(libc::SYS_syncfs, "999"), error(EBADF));
     assert_eq!(puppet.attempt(SYS_fsync, "1"), error(EINVAL));
-    let of_proc = puppet.call(libc::SYS_open, "'/proc/self/stat 0");
+    let of_proc = puppet.call(SYS_open, "'/proc/self/stat 0");
     assert_eq!(puppet.attempt(SYS_fsync, &of_proc.to_string()), error(EINVAL));
     assert_eq!(node.tracer.counts().syncs, 0);
 }
@@ -51,9 +52,9 @@ fn a_full_disk_refuses_only_what_needs_space() {
         (libc::SYS_writev, format!("{fd} [x 1")),
         (libc::SYS_ftruncate, format!("{fd} 4097")),
         (libc::SYS_fallocate, format!("{fd} 0 0 4097")),
-        (libc::SYS_creat, "'new 384".into()),
-        (libc::SYS_mkdir, "'new 448".into()),
-        (libc::SYS_symlink, "'log 'new".into()),
+        (SYS_creat, "'new 384".into()),
+        (SYS_mkdir, "'new 448".into()),
+        (SYS_symlink, "'log 'new".into()),
     ];
     for (number, arguments) in &refused {
         assert_eq!(puppet.attempt(*number, arguments), error(ENOSPC), "call {number}");

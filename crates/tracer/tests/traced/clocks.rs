@@ -37,7 +37,8 @@ fn a_jump_moves_the_wall_clocks_only() {
         for clock in [CLOCK_MONOTONIC, libc::CLOCK_MONOTONIC_RAW, libc::CLOCK_BOOTTIME] {
             assert!(shift_of(&puppet, clock).contains(&0), "clock {clock} at {jump_ns}");
         }
-        for way in ["gettimeofday", "time", "raw-gettimeofday", "raw-time", "raw-clock_gettime"] {
+        let old = cfg!(target_arch = "x86_64").then_some("raw-time");
+        for way in ["gettimeofday", "time", "raw-gettimeofday", "raw-clock_gettime"].into_iter().chain(old) {
             let is_coarse = matches!(way, "time" | "raw-time");
             let (clock, unit) =
                 if is_coarse { (libc::CLOCK_REALTIME_COARSE, SECOND) } else { (CLOCK_REALTIME, 1000) };

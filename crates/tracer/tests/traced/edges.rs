@@ -4,7 +4,8 @@ use std::fs;
 use std::os::unix::fs::{FileExt as _, MetadataExt as _};
 use std::path::Path;
 
-use libc::{O_APPEND, O_DIRECT, O_DSYNC, SYS_link, SYS_mkdir, SYS_rename, SYS_symlink, SYS_unlink};
+use libc::{O_APPEND, O_DIRECT, O_DSYNC};
+use tracer::old_calls::{SYS_link, SYS_mkdir, SYS_open, SYS_rename, SYS_rmdir, SYS_symlink, SYS_unlink};
 use tracer::{Disk, FileSystem, LostName};
 
 use crate::node::{DISK, Node, Process};
@@ -101,7 +102,7 @@ fn links_and_folders_come_back_as_they_were() {
     puppet.call(SYS_symlink, "'old 'current");
     let fds = [("old/a", "1"), ("draft", "2"), ("kept/b", "3")].map(|(name, text)| puppet.store(name, text));
     puppet.call(SYS_link, "'old/a 'twin");
-    let nameless = puppet.call(libc::SYS_open, &format!("'. {} 384", libc::O_TMPFILE | libc::O_RDWR));
+    let nameless = puppet.call(SYS_open, &format!("'. {} 384", libc::O_TMPFILE | libc::O_RDWR));
     puppet.write(nameless, "4");
     puppet.sync(nameless);
     let before = tree(&node.path(""));
@@ -118,7 +119,7 @@ fn links_and_folders_come_back_as_they_were() {
     puppet.call(SYS_rename, "'next 'current");
     puppet.write(fds[0], "unsynced");
     puppet.call(SYS_unlink, "'old/a");
-    puppet.call(libc::SYS_rmdir, "'old");
+    puppet.call(SYS_rmdir, "'old");
     puppet.call(SYS_unlink, "'twin");
     assert_eq!(node.cut().names[..2], ["named", "final"].map(|name| LostName::Created(node.path(name))));
     assert_eq!(tree(&node.path("")), before);

@@ -6,6 +6,7 @@ use std::os::unix::fs::symlink;
 use std::os::unix::process::CommandExt as _;
 
 use tracer::LostName;
+use tracer::old_calls::{SYS_open, SYS_rename, SYS_unlink};
 
 use crate::node::{DISK, Node, Process, require};
 use crate::programs::VARIABLE;
@@ -38,7 +39,7 @@ fn an_overlay_is_restored_after_its_namespace_has_ended() {
     }
     let mount = "mount -t overlay -o lowerdir=data,upperdir=upper,workdir=work,userxattr none data";
     let puppet = puppet_in_namespaces(&node, mount);
-    let (reader, fd) = (puppet.call(libc::SYS_open, "'data/changed 0"), puppet.open("data/changed", 0));
+    let (reader, fd) = (puppet.call(SYS_open, "'data/changed 0"), puppet.open("data/changed", 0));
     puppet.write(fd, "above");
     puppet.sync(reader);
     puppet.write(fd, "-lost");
@@ -46,8 +47,8 @@ fn an_overlay_is_restored_after_its_namespace_has_ended() {
     let address = puppet.call(libc::SYS_mmap, &format!("0 4096 3 {} {mapped} 0", libc::MAP_SHARED));
     puppet.write(mapped, "saved");
     puppet.call(libc::SYS_msync, &format!("{address} 4096 {}", libc::MS_SYNC));
-    puppet.call(libc::SYS_unlink, "'data/removed");
-    puppet.call(libc::SYS_rename, "'data/moved 'data/changed");
+    puppet.call(SYS_unlink, "'data/removed");
+    puppet.call(SYS_rename, "'data/moved 'data/changed");
     puppet.open("data/new", 0);
     puppet.send(&format!("call {} 0", libc::SYS_exit_group));
     assert_eq!(puppet.next(), None);

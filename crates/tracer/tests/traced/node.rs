@@ -11,6 +11,7 @@ use std::thread;
 use std::time::{Duration, Instant};
 
 use tempfile::TempDir;
+use tracer::old_calls::SYS_open;
 use tracer::{Loss, Traced, Tracer};
 
 use crate::programs;
@@ -138,7 +139,7 @@ impl Process {
     /// For reading and writing. It is created if it is missing.
     #[track_caller]
     pub fn open(&self, name: &str, flags: i32) -> i64 {
-        self.call(libc::SYS_open, &format!("'{name} {} {}", flags | libc::O_RDWR | libc::O_CREAT, 0o640))
+        self.call(SYS_open, &format!("'{name} {} {}", flags | libc::O_RDWR | libc::O_CREAT, 0o640))
     }
 
     #[track_caller]
@@ -158,7 +159,7 @@ impl Process {
 
     #[track_caller]
     pub fn sync_folder(&self, name: &str) {
-        self.sync(self.call(libc::SYS_open, &format!("'{name} 0")));
+        self.sync(self.call(SYS_open, &format!("'{name} 0")));
     }
 
     /// Stores to its memory.

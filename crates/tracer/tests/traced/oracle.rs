@@ -10,6 +10,7 @@ use libc::{O_APPEND, O_DSYNC, O_TRUNC};
 use rand_core::{Rng as _, SeedableRng as _};
 use rand_pcg::Pcg64;
 use tracer::FileSystem;
+use tracer::old_calls::{SYS_link, SYS_rename, SYS_unlink};
 
 use crate::node::{DISK, Node, Process};
 
@@ -165,11 +166,11 @@ fn step(puppet: &Process, model: &mut Model, random: &mut Pcg64) {
     let text = char::from(b'a' + below(26) as u8).to_string().repeat(1 + below(5000));
     match (choice, model.find(name)) {
         (0..=1, Some(_)) => {
-            puppet.call(libc::SYS_unlink, &format!("'{name}"));
+            puppet.call(SYS_unlink, &format!("'{name}"));
             model.change_names().remove(name);
         }
         (2..=4, Some(file)) if model.find(other) != Some(file) => {
-            puppet.call(libc::SYS_rename, &format!("'{name} '{other}"));
+            puppet.call(SYS_rename, &format!("'{name} '{other}"));
             let names = model.change_names();
             names.remove(name);
             names.insert(other, file);
@@ -219,7 +220,7 @@ fn step(puppet: &Process, model: &mut Model, random: &mut Pcg64) {
             }
         }
         (14..=15, Some(file)) if model.find(other).is_none() => {
-            puppet.call(libc::SYS_link, &format!("'{name} '{other}"));
+            puppet.call(SYS_link, &format!("'{name} '{other}"));
             model.change_names().insert(other, file);
         }
         (16, Some(file)) => {

@@ -6,7 +6,8 @@ use std::sync::mpsc;
 use std::thread;
 use std::time::{Duration, Instant};
 
-use libc::{SYS_fsync, SYS_mkdir, SYS_rename, SYS_unlink};
+use libc::SYS_fsync;
+use tracer::old_calls::{SYS_mkdir, SYS_open, SYS_rename, SYS_unlink};
 use tracer::{Loss, LostName, Point, Traced};
 
 use crate::node::{DISK, Node, PATIENCE, wait_until};
@@ -72,7 +73,7 @@ fn what_is_unsynced_stays_so_across_a_kill() {
     assert_eq!(first.next(), None);
     assert_eq!(node.read("lost").unwrap(), "12");
     let second = node.puppet();
-    second.sync(second.call(libc::SYS_open, "'saved 0"));
+    second.sync(second.call(SYS_open, "'saved 0"));
     node.cut();
     assert_eq!((node.read("lost").unwrap(), node.read("saved").unwrap()), ("1".into(), "12".into()));
 }
@@ -137,7 +138,7 @@ fn a_stall_begins_at_a_chosen_rename_or_truncation() {
     let calls = [
         (Point::Rename, SYS_rename, "'next 'state", "next"),
         (Point::Truncate, libc::SYS_truncate, "'state 1", "state"),
-        (Point::Truncate, libc::SYS_open, &truncating, "state"),
+        (Point::Truncate, SYS_open, &truncating, "state"),
         (Point::Truncate, libc::SYS_ftruncate, "100 1", "state"),
     ];
     for (point, number, arguments, path) in calls {
@@ -146,7 +147,7 @@ fn a_stall_begins_at_a_chosen_rename_or_truncation() {
         let (tell, told) = mpsc::channel();
         let reached = Box::new(move |path| tell.send(path).unwrap());
         node.tracer.stall_at(0, point, 1, Box::new(|path| path.ends_with("state")), reached);
-        puppet.call(libc::SYS_dup2, &format!("{} 100", puppet.store("state", "old")));
+        puppet.call(libc::SYS_dup3, &format!("{} 100", puppet.store("state", "old")));
         // None of these counts: they are of other files, have no file, or shrink nothing.
         puppet.store("other", "longer");
         puppet.call(libc::SYS_truncate, "'other 4");
@@ -238,7 +239,7 @@ fn shared_folders_and_files_that_the_node_only_reads_are_left_alone() {
     fs::write(node.path("foreign"), "1").unwrap();
     let puppet = node.puppet();
     puppet.write(puppet.open("shared/log", 0), "kept");
-    let fd = puppet.call(libc::SYS_open, "'foreign 0");
+    let fd = puppet.call(SYS_open, "'foreign 0");
     assert_eq!(puppet.attempt(libc::SYS_write, &format!("{fd} 'x 1")), -i64::from(libc::EBADF));
     fs::write(node.path("foreign"), "22").unwrap();
     assert_eq!(node.cut(), Loss::default());

@@ -9,6 +9,7 @@ use libc::{O_APPEND, O_DSYNC, O_SYNC, O_TRUNC};
 use rand_core::{Rng as _, SeedableRng as _};
 use rand_pcg::Pcg64;
 use tracer::FileSystem;
+use tracer::old_calls::{SYS_link, SYS_mkdir, SYS_rename, SYS_unlink};
 use tracer::record::Files;
 
 use crate::node::{DISK, Node, Process, require};
@@ -19,7 +20,7 @@ use crate::records::{allows, begin, end, real, shown, write_directly};
 fn perform(puppet: &Process, seed: u64) -> Vec<String> {
     let mut random = Pcg64::seed_from_u64(seed);
     let mut below = |count: u64| (random.next_u64() % count) as usize;
-    puppet.call(libc::SYS_mkdir, "'d 493");
+    puppet.call(SYS_mkdir, "'d 493");
     puppet.store("a", &"A".repeat(1 + below(9000)));
     puppet.store("d/b", &"B".repeat(8192));
     puppet.call(libc::SYS_syncfs, &puppet.open("a", 0).to_string());
@@ -70,9 +71,9 @@ fn perform(puppet: &Process, seed: u64) -> Vec<String> {
             "fsync" => on(0, libc::SYS_fsync, ""),
             "fdatasync" => on(0, libc::SYS_fdatasync, ""),
             "folder" => puppet.sync_folder(if name.contains('/') { "d" } else { "." }),
-            "rename" => _ = puppet.attempt(libc::SYS_rename, &format!("'{name} '{other}")),
-            "unlink" => _ = puppet.attempt(libc::SYS_unlink, &format!("'{name}")),
-            _ => _ = puppet.attempt(libc::SYS_link, &format!("'{name} '{other}")),
+            "rename" => _ = puppet.attempt(SYS_rename, &format!("'{name} '{other}")),
+            "unlink" => _ = puppet.attempt(SYS_unlink, &format!("'{name}")),
+            _ => _ = puppet.attempt(SYS_link, &format!("'{name} '{other}")),
         }
         format!("{what} {name}: {other} or {letter}{} at {offset}", text.len())
     };

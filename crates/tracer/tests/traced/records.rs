@@ -9,6 +9,7 @@ use libc::{O_APPEND, O_DIRECT, O_DSYNC, O_TRUNC};
 use rand_core::{Rng as _, SeedableRng as _};
 use rand_pcg::Pcg64;
 use tracer::FileSystem::{self, Ext4, Posix};
+use tracer::old_calls::{SYS_link, SYS_mkdir, SYS_open, SYS_rename, SYS_unlink};
 use tracer::record::{
     Entry, Failure, Files, Lost, Moment, Pattern, Point, Recording, Sector, Taping, Tear, Timeline,
 };
@@ -123,7 +124,7 @@ fn act(puppet: &Process, random: &mut Pcg64, letter: char, is_any: bool) {
     let (name, other) = (names[below(5)], names[below(5)]);
     let (text, offset) = (letter.to_string().repeat(1 + below(1500)), below(6000));
     let open = |flags: i32| {
-        puppet.attempt(libc::SYS_open, &format!("'{name} {} 420", flags | libc::O_RDWR | libc::O_CREAT))
+        puppet.attempt(SYS_open, &format!("'{name} {} 420", flags | libc::O_RDWR | libc::O_CREAT))
     };
     let on = |fd: i64, call: i64, rest: String| {
         puppet.attempt(call, format!("{fd} {rest}").trim_end());
@@ -134,13 +135,13 @@ fn act(puppet: &Process, random: &mut Pcg64, letter: char, is_any: bool) {
         2 | 3 => on(open(0), libc::SYS_pwrite64, format!("'{text} {} {offset}", text.len())),
         4 | 5 => on(open(0), libc::SYS_fsync, String::new()),
         6 if name == other && !is_any => {}
-        6 => _ = puppet.attempt(libc::SYS_rename, &format!("'{name} '{other}")),
-        7 => _ = puppet.attempt(libc::SYS_unlink, &format!("'{name}")),
-        8 => _ = puppet.attempt(libc::SYS_mkdir, "'d 493"),
+        6 => _ = puppet.attempt(SYS_rename, &format!("'{name} '{other}")),
+        7 => _ = puppet.attempt(SYS_unlink, &format!("'{name}")),
+        8 => _ = puppet.attempt(SYS_mkdir, "'d 493"),
         9 => puppet.sync_folder("."),
         10 => on(open(0), libc::SYS_ftruncate, offset.to_string()),
         11 => on(open(O_TRUNC), libc::SYS_write, format!("'{text} {}", text.len())),
-        _ => _ = puppet.attempt(libc::SYS_link, &format!("'{name} '{other}")),
+        _ => _ = puppet.attempt(SYS_link, &format!("'{name} '{other}")),
     }
 }
 
@@ -249,7 +250,7 @@ fn on_ext4_a_sync_commits_the_journal_only_as_far_as_its_file_needs() {
     let is_saved = |sync: &dyn Fn(&Process, i64, i64)| {
         let [ext4, _] = outcomes(None, |puppet| {
             let (other, moved) = (stored(puppet, "other", "oo"), stored(puppet, "a", "o"));
-            puppet.call(libc::SYS_rename, "'a 'b");
+            puppet.call(SYS_rename, "'a 'b");
             sync(puppet, other, moved);
         });
         ext4.iter().all(|state| state.starts_with("b="))
@@ -299,9 +300,9 @@ fn only_posix_reorders_names_and_not_those_of_one_file() {
     let [ext4, posix] = outcomes(None, |puppet| {
         stored(puppet, "a", "o");
         stored(puppet, "x", "p");
-        puppet.call(libc::SYS_link, "'a 'b");
-        puppet.call(libc::SYS_unlink, "'a");
-        puppet.call(libc::SYS_unlink, "'x");
+        puppet.call(SYS_link, "'a 'b");
+        puppet.call(SYS_unlink, "'a");
+        puppet.call(SYS_unlink, "'x");
     });
     assert_eq!(ext4, ["a=o1 b=o1 x=p1", "a=o1 x=p1", "b=o1", "b=o1 x=p1"]);
     assert!(
@@ -362,10 +363,10 @@ fn a_record_that_is_continued_after_a_kill_has_the_states_of_an_unbroken_one() {
 fn a_state_keeps_times_and_the_attributes_of_folders() {
     let node = Node::new(DISK);
     let puppet = begin(&node, Files::default(), None);
-    puppet.call(libc::SYS_mkdir, "'d 493");
+    puppet.call(SYS_mkdir, "'d 493");
     stored(&puppet, "d/a", "o");
     puppet.call(libc::SYS_setxattr, "'d 'user.label 'x 1 0");
-    puppet.call(libc::SYS_utime, "'d/a {1000,2000");
+    puppet.call(libc::SYS_utimensat, "-100 'd/a {1000,0,2000,0");
     puppet.sync_folder(".");
     let recording = end(&node);
     let timeline = Timeline::new(&recording, Ext4);
@@ -391,7 +392,7 @@ fn a_node_is_killed_before_the_call_of_its_point() {
         .unwrap();
     let puppet = node.puppet();
     puppet.store("a", "o");
-    puppet.send(&format!("call {} 'a 'b", libc::SYS_rename));
+    puppet.send(&format!("call {} 'a 'b", SYS_rename));
     assert_eq!((puppet.next(), shown(&real(&node))), (None, "a=o1".to_owned()));
     end(&node);
 }
@@ -407,7 +408,7 @@ fn a_rename_over_a_file_can_overtake_the_data_but_on_ext4_not_the_size() {
     let [ext4, posix] = outcomes(None, |puppet| {
         stored(puppet, "a", "o");
         puppet.write(puppet.open("new", 0), "n");
-        puppet.call(libc::SYS_rename, "'new 'a");
+        puppet.call(SYS_rename, "'new 'a");
     });
     assert_eq!(ext4, ["a=_1", "a=n1", "a=o1", "a=o1 new=", "a=o1 new=n1"]);
     assert_eq!(posix[0], "a=");
@@ -415,7 +416,7 @@ fn a_rename_over_a_file_can_overtake_the_data_but_on_ext4_not_the_size() {
         let [ext4, _] = outcomes(None, |puppet| {
             stored(puppet, "a", "o");
             puppet.write(puppet.open("new", 0), "n");
-            puppet.call(libc::SYS_rename, "'new 'a");
+            puppet.call(SYS_rename, "'new 'a");
             (0..commits).for_each(|number| _ = puppet.store(&format!("other{number}"), "o"));
         });
         ext4.len()
@@ -495,7 +496,7 @@ fn syncs_renames_and_truncations_are_points() {
     let puppet = begin(&node, Files::default(), None);
     let fd = puppet.store("a", "oo");
     puppet.call(libc::SYS_ftruncate, &format!("{fd} 5"));
-    puppet.call(libc::SYS_rename, "'a 'b");
+    puppet.call(SYS_rename, "'a 'b");
     puppet.open("b", O_TRUNC);
     let moments: Vec<Moment> = end(&node).points.iter().map(|point| point.moment).collect();
     assert_eq!(moments, [Moment::Sync, Moment::Rename, Moment::Truncation, Moment::End]);

@@ -2,8 +2,9 @@
 
 use std::collections::BTreeSet;
 
-use libc::{FALLOC_FL_KEEP_SIZE, FALLOC_FL_PUNCH_HOLE, O_TRUNC, SYS_fallocate, SYS_ftruncate, SYS_rename};
+use libc::{FALLOC_FL_KEEP_SIZE, FALLOC_FL_PUNCH_HOLE, O_TRUNC, SYS_fallocate, SYS_ftruncate};
 use tracer::LostName;
+use tracer::old_calls::{SYS_rename, SYS_unlink};
 
 use crate::node::{DISK, Node, Process};
 
@@ -71,7 +72,7 @@ fn emptying_a_scratch_file_does_not_save_an_earlier_rename() {
 fn a_file_that_was_cut_and_then_removed_comes_back_whole() {
     let (node, puppet) = renamed();
     WAYS[0](&puppet);
-    puppet.call(libc::SYS_unlink, "'log");
+    puppet.call(SYS_unlink, "'log");
     let names = node.cut().names;
     assert_eq!(names[1..], [LostName::Truncated(node.path("log")), LostName::Removed(node.path("log"))]);
     assert_eq!(state(&node), (false, "entries".into()));

@@ -135,7 +135,8 @@ keys! {
         "addresses" addresses: BTreeMap<String, Ipv4Addr> = hosts::addresses().or_empty();
         /// whether all nodes have the same port instead of successive ones; it needs a network for each node
         "same-port" same_port: bool = truth().or(false);
-        /// folders that all nodes can write to, relative to the workload file; other changes are visible only to the node
+        /// folders that all nodes can write to, relative to the workload file; other changes are visible only to the node. In root's sandbox they
+        /// must be writable for all users
         "shared" shared: Vec<PathBuf> =
             text().and_then(|name, field| provision::folder(name, field)?.canonicalize().ok()).list("folders").or_empty();
         /// regular expressions, such as "^panic:"; a line of a node's output that matches one is a violation of `forbidden-lines`.

@@ -56,7 +56,7 @@ impl<'a> Part<'a> {
     }
 }
 
-const WITHOUT: &str = "docs/reference/compatibility.md shows what works with what";
+const WITHOUT: &str = "`harness manual compatibility` shows what works with what";
 
 pub(crate) fn check(top: &Section<'_>, workload: &Workload, protocol: &Protocol) {
     let offer = workload.offer();

@@ -279,7 +279,6 @@ fn floods() {
     assert!(printed >= 100_000_000, "{printed}");
 }
 
-#[cfg(target_os = "linux")]
 #[test]
 #[ignore = "slow tier: needs python3"]
 fn hostile_nodes_leave_the_processes_they_say() {

@@ -46,7 +46,6 @@ pub(super) fn hold(folder: PathBuf) -> io::Result<()> {
     let mut make = || {
         let needed = vec![folder.clone()];
         let (mut paths, (own, common)) = (Vec::<PathBuf>::new(), sandbox::writable(&needed));
-        #[cfg(target_os = "linux")]
         if !nix::unistd::geteuid().is_root() {
             network::machine::enter_user_namespace(nix::sched::CloneFlags::empty())?;
             paths.push(format!("/proc/{}/ns/user", std::process::id()).into());

@@ -155,7 +155,7 @@ impl Filters {
         if Impact::of(fault.f) == Some(Impact::DelaysMessages) && !self.has_queues {
             return Err(refuse(
                 fault,
-                "the hosts need `tc` and netem for it (docs/guides/ssh-hosts.md)".to_owned(),
+                "the hosts need `tc` and netem for it (`harness manual ssh-hosts`)".to_owned(),
             ));
         }
         self.has_loss.fetch_or(Impact::of(fault.f) == Some(Impact::LosesDatagrams), Ordering::Relaxed);

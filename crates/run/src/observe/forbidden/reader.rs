@@ -32,10 +32,7 @@ impl Reader {
         let flags = libc::O_NOFOLLOW | libc::O_NONBLOCK;
         let with = |flags| File::options().read(true).custom_flags(flags).open(path);
         // The time of access tells whether the node has read a damaged file. Only the owner and root may leave it as it is.
-        #[cfg(target_os = "linux")]
         let file = with(flags | libc::O_NOATIME).or_else(|_| with(flags))?;
-        #[cfg(not(target_os = "linux"))]
-        let file = with(flags)?;
         Ok(Self { file, searched: 0, tail: Vec::new(), search: Search::default() })
     }
 

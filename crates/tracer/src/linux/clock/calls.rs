@@ -4,6 +4,7 @@ use std::fs;
 
 use libc::{CLOCK_MONOTONIC, CLOCK_REALTIME, c_int, clockid_t};
 
+use crate::arch::old_calls;
 use crate::linux::filter::SYS_FUTEX_WAIT;
 use crate::linux::tracee::{Call, Tid};
 
@@ -31,7 +32,7 @@ pub(super) fn decode(call: &Call) -> Option<ClockCall> {
     Some(match call.number {
         libc::SYS_clock_gettime => ClockCall::ClockGettime { clock: a as clockid_t, time: b },
         libc::SYS_gettimeofday => ClockCall::Gettimeofday { time: a, zone: b },
-        libc::SYS_time => ClockCall::Time { seconds: a },
+        old_calls::SYS_time => ClockCall::Time { seconds: a },
         libc::SYS_futex => wait(of_futex(b as c_int)?, 3, 2),
         libc::SYS_futex_waitv => wait(e as clockid_t, 3, 2),
         SYS_FUTEX_WAIT => wait(f as clockid_t, 4, 2),

@@ -95,6 +95,7 @@ impl Clock {
 
     fn update(&self, process: &Process) {
         process.write(stub::SHIFTS, &self.shifts.bytes());
+        fence(Ordering::Release);
         process.write(stub::SEQUENCE, &self.sequence.to_ne_bytes());
     }
 

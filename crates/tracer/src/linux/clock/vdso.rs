@@ -84,7 +84,7 @@ impl Image {
         Some(())
     }
 
-    /// The name of each symbol, without the prefix `__vdso_`, and the offset of its entry.
+    /// The name of each symbol, without its processor's prefix, and the offset of its entry.
     fn symbols(&self) -> Option<Vec<(String, usize)>> {
         let sections = self.headers(E_SHOFF, E_SHNUM, SECTION_HEADER)?;
         let table = *sections.iter().find(|header| self.get(*header + SH_TYPE, 4) == Some(SHT_DYNSYM))?;
@@ -92,7 +92,13 @@ impl Image {
         let first = self.get(table + SH_OFFSET, 8)?;
         let named = |symbol| {
             let name = self.0.get(names + self.get(symbol, 4)?..)?.split(|byte| *byte == 0).next()?;
-            Some((String::from_utf8_lossy(name).trim_start_matches("__vdso_").to_owned(), symbol))
+            Some((
+                String::from_utf8_lossy(name)
+                    .trim_start_matches("__vdso_")
+                    .trim_start_matches("__kernel_")
+                    .to_owned(),
+                symbol,
+            ))
         };
         (first..first + self.get(table + SH_SIZE, 8)?).step_by(SYMBOL).map(named).collect()
     }

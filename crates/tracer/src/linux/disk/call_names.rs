@@ -2,6 +2,8 @@
 
 use libc::c_long;
 
+use crate::arch::old_calls;
+
 pub(super) fn name_of(number: c_long) -> &'static str {
     match number {
         libc::SYS_write | libc::SYS_writev => "write",
@@ -18,14 +20,14 @@ pub(super) fn name_of(number: c_long) -> &'static str {
         libc::SYS_msync => "msync",
         libc::SYS_sync => "sync",
         libc::SYS_syncfs => "syncfs",
-        libc::SYS_open | libc::SYS_openat | libc::SYS_openat2 | libc::SYS_creat => "open",
-        libc::SYS_mkdir | libc::SYS_mkdirat => "mkdir",
-        libc::SYS_mknod | libc::SYS_mknodat => "mknod",
-        libc::SYS_link | libc::SYS_linkat => "link",
-        libc::SYS_symlink | libc::SYS_symlinkat => "symlink",
-        libc::SYS_unlink | libc::SYS_unlinkat => "unlink",
-        libc::SYS_rmdir => "rmdir",
-        libc::SYS_rename | libc::SYS_renameat | libc::SYS_renameat2 => "rename",
+        old_calls::SYS_open | libc::SYS_openat | libc::SYS_openat2 | old_calls::SYS_creat => "open",
+        old_calls::SYS_mkdir | libc::SYS_mkdirat => "mkdir",
+        old_calls::SYS_mknod | libc::SYS_mknodat => "mknod",
+        old_calls::SYS_link | libc::SYS_linkat => "link",
+        old_calls::SYS_symlink | libc::SYS_symlinkat => "symlink",
+        old_calls::SYS_unlink | libc::SYS_unlinkat => "unlink",
+        old_calls::SYS_rmdir => "rmdir",
+        old_calls::SYS_rename | libc::SYS_renameat | libc::SYS_renameat2 => "rename",
         _ => "mmap",
     }
 }

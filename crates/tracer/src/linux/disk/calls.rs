@@ -2,6 +2,7 @@
 
 use libc::{AT_FDCWD, c_int};
 
+use crate::arch::{old_calls, page_size};
 use crate::linux::tracee::{Call, Tid};
 
 /// The kernel refuses longer lists of buffers.
@@ -127,6 +128,7 @@ pub(super) fn decode(call: &Call) -> Option<FileCall> {
     let write = |fd: u64, offset, length, flags: u64| {
         FileCall::Write(Write { fd: fd as c_int, offset, length, flags: flags as c_int })
     };
+    let in_pages = || b.checked_next_multiple_of(page_size()).unwrap_or(b);
     let gathered = || total(&buffers(call.tid, b, c));
     let pointed = || (d != 0).then(|| call.tid.read_words(d, 1)).flatten().map(|words| words[0]);
     Some(match call.number {
@@ -143,7 +145,7 @@ pub(super) fn decode(call: &Call) -> Option<FileCall> {
         }
         libc::SYS_mmap if c as c_int & libc::PROT_WRITE == 0 => FileCall::MapToRead { fd: e as c_int },
         libc::SYS_mmap => FileCall::Map { fd: e as c_int },
-        libc::SYS_mprotect => FileCall::Unprotect { address: a, length: b },
+        libc::SYS_mprotect => FileCall::Unprotect { address: a, length: in_pages() },
         libc::SYS_io_submit => {
             let pointers = (0..b.min(MAX_REQUESTS)).map(|index| c.wrapping_add(8 * index));
             FileCall::Submit(pointers.map_while(|pointer| request(call.tid, pointer)).collect())
@@ -151,7 +153,7 @@ pub(super) fn decode(call: &Call) -> Option<FileCall> {
         libc::SYS_fsync | libc::SYS_fdatasync => {
             FileCall::Sync { fd: a as c_int, is_data_only: call.number == libc::SYS_fdatasync }
         }
-        libc::SYS_msync => FileCall::SyncMapped { address: a, length: b },
+        libc::SYS_msync => FileCall::SyncMapped { address: a, length: in_pages() },
         libc::SYS_sync => FileCall::SyncAll { fd: None },
         libc::SYS_syncfs => FileCall::SyncAll { fd: Some(a as c_int) },
         _ => FileCall::Name(decode_name(call)?),
@@ -200,9 +202,9 @@ fn decode_name(call: &Call) -> Option<NameCall> {
     let here = |address| Name { folder: AT_FDCWD, address };
     let at = |folder: u64, address| Name { folder: folder as c_int, address };
     Some(match call.number {
-        libc::SYS_open => NameCall::Open { name: Some(here(a)), flags: b as c_int },
+        old_calls::SYS_open => NameCall::Open { name: Some(here(a)), flags: b as c_int },
         libc::SYS_openat => NameCall::Open { name: Some(at(a, b)), flags: c as c_int },
-        libc::SYS_creat => NameCall::Open { name: Some(here(a)), flags: libc::O_CREAT | libc::O_TRUNC },
+        old_calls::SYS_creat => NameCall::Open { name: Some(here(a)), flags: libc::O_CREAT | libc::O_TRUNC },
         libc::SYS_openat2 => {
             // `struct open_how` has the flags, the mode, and the rules for resolving.
             let how = call.tid.read_words(c, 3)?;
@@ -210,17 +212,17 @@ fn decode_name(call: &Call) -> Option<NameCall> {
             NameCall::Open { name: (how[2] & libc::RESOLVE_IN_ROOT == 0).then(|| at(a, b)), flags }
         }
         libc::SYS_truncate => NameCall::Truncate { name: here(a), size: b },
-        libc::SYS_mkdir => NameCall::MakeFolder(here(a)),
+        old_calls::SYS_mkdir => NameCall::MakeFolder(here(a)),
         libc::SYS_mkdirat => NameCall::MakeFolder(at(a, b)),
-        libc::SYS_mknod => NameCall::MakeOther(here(a)),
+        old_calls::SYS_mknod => NameCall::MakeOther(here(a)),
         libc::SYS_mknodat => NameCall::MakeOther(at(a, b)),
-        libc::SYS_link => NameCall::Link { from: here(a), to: here(b) },
+        old_calls::SYS_link => NameCall::Link { from: here(a), to: here(b) },
         libc::SYS_linkat => NameCall::Link { from: at(a, b), to: at(c, d) },
-        libc::SYS_symlink => NameCall::MakeOther(here(b)),
+        old_calls::SYS_symlink => NameCall::MakeOther(here(b)),
         libc::SYS_symlinkat => NameCall::MakeOther(at(b, c)),
-        libc::SYS_unlink | libc::SYS_rmdir => NameCall::Remove(here(a)),
+        old_calls::SYS_unlink | old_calls::SYS_rmdir => NameCall::Remove(here(a)),
         libc::SYS_unlinkat => NameCall::Remove(at(a, b)),
-        libc::SYS_rename => NameCall::Rename { from: here(a), to: here(b), flags: 0 },
+        old_calls::SYS_rename => NameCall::Rename { from: here(a), to: here(b), flags: 0 },
         libc::SYS_renameat => NameCall::Rename { from: at(a, b), to: at(c, d), flags: 0 },
         libc::SYS_renameat2 => NameCall::Rename { from: at(a, b), to: at(c, d), flags: e as u32 },
         _ => return None,

@@ -10,7 +10,7 @@ pub fn run() {
     // It cannot be removed after SIGKILL.
     fs::remove_dir(node.path("")).unwrap();
     // Unlike a puppet that reads, this one does not notice that its input ends.
-    puppet.send(&format!("call {}", libc::SYS_pause));
+    puppet.send(&format!("call {}", libc::SYS_ppoll));
     let own = std::process::id().to_string();
     for entry in fs::read_dir("/proc").unwrap().flatten() {
         let status = fs::read_to_string(entry.path().join("status")).unwrap_or_default();

@@ -6,6 +6,10 @@ use std::os::unix::process::CommandExt as _;
 use std::ptr::null_mut;
 use std::thread;
 
+use tracer::old_calls::{
+    SYS_creat, SYS_link, SYS_mkdir, SYS_open, SYS_rename, SYS_symlink, SYS_time, SYS_unlink,
+};
+
 use super::waits;
 
 pub fn run() {
@@ -32,7 +36,7 @@ pub fn run() {
             ["read", "raw-clock_gettime"] => {
                 raw(|time| unsafe { libc::syscall(libc::SYS_clock_gettime, 0_u64, time) }, 1)
             }
-            ["read", "raw-time"] => raw(|time| unsafe { libc::syscall(libc::SYS_time, time) }, 0),
+            ["read", "raw-time"] => raw(|time| unsafe { libc::syscall(SYS_time, time) }, 0),
             ["read", clock] => waits::now(clock.parse().unwrap()),
             ["wait", way, clock, span] => waits::wait(way, clock.parse().unwrap(), span.parse().unwrap()),
             ["enter", fd] => tracer::enter(fd.parse().unwrap(), crate::node::DISK).map(|()| 0).unwrap(),
@@ -85,13 +89,32 @@ fn value(argument: &str) -> i64 {
     }
 }
 
+/// The call that has replaced an old one.
+#[expect(non_upper_case_globals, reason = "the names of the C library")]
+fn modern(number: i64, arguments @ [a, b, c, ..]: [i64; 6]) -> (i64, [i64; 6]) {
+    let here = libc::AT_FDCWD.into();
+    match number {
+        SYS_open => (libc::SYS_openat, [here, a, b, c, 0, 0]),
+        SYS_creat => {
+            (libc::SYS_openat, [here, a, (libc::O_CREAT | libc::O_WRONLY | libc::O_TRUNC).into(), b, 0, 0])
+        }
+        SYS_mkdir => (libc::SYS_mkdirat, [here, a, b, 0, 0, 0]),
+        SYS_unlink => (libc::SYS_unlinkat, [here, a, 0, 0, 0, 0]),
+        SYS_link => (libc::SYS_linkat, [here, a, here, b, 0, 0]),
+        SYS_symlink => (libc::SYS_symlinkat, [a, here, b, 0, 0, 0]),
+        SYS_rename => (libc::SYS_renameat2, [here, a, here, b, 0, 0]),
+        _ => (number, arguments),
+    }
+}
+
 /// An error is negative.
 fn call(number: i64, arguments: &[&str]) -> i64 {
     let mut values = [0_i64; 6];
     for (slot, argument) in values.iter_mut().zip(arguments) {
         *slot = value(argument);
     }
-    let [a, b, c, d, e, f] = values;
+    let (number, [a, b, c, d, e, f]) =
+        if cfg!(target_arch = "x86_64") { (number, values) } else { modern(number, values) };
     match unsafe { libc::syscall(number, a, b, c, d, e, f) } {
         -1 => -i64::from(io::Error::last_os_error().raw_os_error().unwrap()),
         result => result,

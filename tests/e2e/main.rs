@@ -3,7 +3,6 @@
 //! Most workloads are written by the tests: short and on free ports. Each run has a folder of its own and a mark in its
 //! environment, by which processes that outlive it are found. Tests with `#[ignore]` are the slow tier. The others
 //! need no other program, no privileges and no namespaces, and pass on a busy machine.
-#![cfg(target_os = "linux")]
 
 mod all_languages;
 mod archive;
@@ -46,9 +45,7 @@ mod lab;
 mod leader;
 mod libraries;
 mod loads;
-#[cfg(all(target_os = "linux", target_arch = "x86_64"))]
 mod log_files;
-#[cfg(all(target_os = "linux", target_arch = "x86_64"))]
 mod machines;
 mod maelstrom;
 mod matrix;
@@ -76,3 +73,4 @@ mod support;
 mod systems;
 mod tutorials;
 mod watches;
+mod wheels;

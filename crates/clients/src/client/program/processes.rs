@@ -5,7 +5,7 @@ use std::sync::atomic::{AtomicBool, Ordering::SeqCst};
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 
-use futures_util::future::join_all;
+use futures_util::stream::{self, StreamExt as _};
 use parking_lot::Mutex;
 use serde_json::Value as Json;
 use tokio::net::unix::pipe::Receiver;
@@ -93,7 +93,9 @@ impl Programs {
 
     /// Starts all processes, and waits until they have read their first line or one has made a mistake.
     pub async fn start(&self) {
-        join_all((0..self.slots.len()).map(|number| self.start_one(number))).await;
+        // Each has the time of one start, which it would miss if it shared a CPU with dozens of others.
+        let at_once = std::thread::available_parallelism().map_or(1, usize::from).max(4);
+        stream::iter(0..self.slots.len()).for_each_concurrent(at_once, |number| self.start_one(number)).await;
     }
 
     async fn start_one(&self, number: usize) {

@@ -18,6 +18,7 @@ sys.path.insert(0, str(HERE / "sweep"))
 import image
 
 USER = 65534
+NODE = HERE / "nodes/threading_ok.py"
 RUBRIC = """name = "Small"
 [submission]
 node = "python3 {{ dir }}/node.py"
@@ -67,8 +68,12 @@ def containers(name):
 @contextlib.contextmanager
 def local_image():
     name = f"launcher-{os.urandom(4).hex()}"
-    with tempfile.TemporaryDirectory() as root:
-        image.fill(Path(root), HERE / "nodes/threading_ok.py")
+    with tempfile.TemporaryDirectory() as root, tempfile.TemporaryDirectory() as beside:
+        imports = Path(beside) / "imports.py"
+        imports.write_text("\n".join(re.findall(r"(?m)^(?:import|from) .*", NODE.read_text())))
+        image.fill(Path(root), imports)
+        # Every published image has it, and a simulation covers it.
+        (Path(root) / "srv").mkdir()
         subprocess.run(f"tar -cC {root} . | docker import --change 'ENV PATH=/usr/local/bin:/usr/bin:/bin' - {name}", shell=True, check=True)
     try:
         yield name
@@ -94,11 +99,13 @@ def launcher(home, wheel):
         user.run("pip", "install", "--no-index", "--platform=macosx_14_0_arm64", "--only-binary=:all:", f"--target={home}/site", wheel)
         user.env["PATH"] = f"{home}/site/bin:/usr/bin:/bin:{Path(shutil.which('docker')).parent}"
         assert "Install Docker Desktop or podman" in user.run("harness", "list", code=4, PATH=f"{home}/site/bin")
-        assert "outside of the current folder" in user.run("harness", "run", "outage", "--results=../lost", code=2)
-        assert "MISSING" not in user.run("fault-harness", "doctor")
+        assert "be lost with it" in user.run("harness", "run", "outage", "--results=/tmp/lost", code=2)
+        assert "sees only the current folder" in user.run("harness", "init", "lab2", "/lost", code=4)
+        assert " harness try lab2" in user.run("harness", "init", "lab2", user.folder / "start")
+        assert "MISSING" not in (trials := user.run("fault-harness", "doctor")), trials
 
         (user.folder / "class/ann").mkdir(parents=True)
-        shutil.copy(HERE / "nodes/threading_ok.py", user.folder / "class/ann/node.py")
+        shutil.copy(NODE, user.folder / "class/ann/node.py")
         (user.folder / "rubric.toml").write_text(RUBRIC)
         results = json.loads(user.run("harness", "run", "lab2/rule2-replicate", "--node", "python3 class/ann/node.py", "--json"))
         assert results["verdict"] == "valid" and "private ones are not supported" not in json.dumps(results)

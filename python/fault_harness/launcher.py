@@ -5,6 +5,7 @@ from __future__ import annotations
 import argparse
 import filecmp
 import os
+import re
 import shlex
 import shutil
 import signal
@@ -16,6 +17,8 @@ from pathlib import Path, PurePath
 
 EXIT_USAGE = 2
 EXIT_BROKEN = 4
+# Docker or podman itself has failed.
+EXIT_ENGINE = 125
 IMAGE = "docker.io/library/python:3.14-slim"
 # How each engine is asked for its processor. It answers only if it runs.
 ENGINES = {
@@ -39,6 +42,8 @@ class Refusal(Exception):
 def find_engine() -> tuple[str, list[str], str]:
     """The kind, the command and the processor of the first engine that runs."""
     chosen = shlex.split(os.environ.get("HARNESS_ENGINE", ""), posix=os.name == "posix")
+    # Otherwise WSL tells its errors in UTF-16.
+    os.environ["WSL_UTF8"] = "1"
     silent = []
     for command in [chosen] if chosen else [[kind] for kind in ENGINES]:
         kind = Path(command[0]).stem
@@ -52,6 +57,8 @@ def find_engine() -> tuple[str, list[str], str]:
             silent.append(f"{kind} does not answer within {ANSWERS_WITHIN_S} s")
             continue
         if processor := PROCESSORS.get(answer.stdout.decode(errors="replace").strip()):
+            if silent:
+                print(f"note: using {kind}, as {silent[0]}", file=sys.stderr)
             return kind, command, processor
         silent.append(f"{kind} is installed, but does not run. {answer.stderr.decode(errors='replace').strip()}".strip())
     remedy = "Start it, or install" if silent else "Install"
@@ -78,25 +85,20 @@ def in_linux(path: PurePath) -> str:
     return "/".join(["/mnt", path.drive[0].lower(), *path.parts[1:]]) if path.drive.endswith(":") else path.as_posix()
 
 
-def translate(argument: str, visible: Path | None) -> str:
-    """Spells a path as Linux does. One outside of the folder `visible` is refused: what a container wrote there would be lost."""
+def translate(argument: str) -> str:
+    """Spells an argument that is a path in the current folder as Linux sees it."""
     flag, equals, text = argument.partition("=") if argument.startswith("--") else ("", "", argument)
-    path = Path(text)
-    whole = Path(os.path.realpath(path))
-    # A word such as `/status` begins with no folder of this machine.
-    is_path = os.path.exists(path) or any(os.path.isdir(folder) for folder in path.parents if folder.name)
-    if not (".." in path.parts or is_path):
+    whole = Path(os.path.realpath(text))
+    if not (whole.is_relative_to(Path.cwd().resolve()) and os.path.isdir(whole.parent)):
         return argument
-    if visible and not whole.is_relative_to(visible):
-        raise Refusal(EXIT_USAGE, f"{text} is outside of the current folder, which is all that the container sees; run this in a folder above both")
-    return flag + equals + (in_linux(whole) if path.is_absolute() else text.replace(os.sep, "/"))
+    return flag + equals + (in_linux(whole) if os.path.isabs(text) else text.replace(os.sep, "/"))
 
 
 def publish(arguments: list[str]) -> tuple[list[str], list[str]]:
     """The engine's flags and the arguments with which this machine reaches the page of a command, if it has one."""
     if arguments[:1] not in (["lab"], ["serve"]) and arguments[:2] != ["maelstrom", "serve"]:
         return [], arguments
-    parser = argparse.ArgumentParser("harness", add_help=False, allow_abbrev=False)
+    parser = argparse.ArgumentParser(f"harness {arguments[0]}", add_help=False, allow_abbrev=False)
     parser.add_argument("--port", "-p", type=int, default=os.environ.get("GATEWAY_PORT", "8080") if arguments[0] == "lab" else 8080)
     parser.add_argument("--host", "-b", default="127.0.0.1")
     given, rest = parser.parse_known_args(arguments)
@@ -114,22 +116,29 @@ def mount(source: Path, target: str) -> str:
     return "--mount=" + ",".join('"' + field.replace('"', '""') + '"' for field in fields)
 
 
-def in_container(kind: str, name: str, program: Path, variables: list[str], arguments: list[str]) -> list[str]:
+def in_container(kind: str, image: str, program: Path, variables: list[str], arguments: list[str]) -> list[str]:
     here = Path.cwd().resolve()
-    ports, arguments = publish([translate(argument, here) for argument in arguments])
-    user = "1000:1000" if sys.platform == "win32" else f"{os.getuid()}:{os.getgid()}"
+    # Nothing else outside of the current folder can be written to.
+    for argument in arguments:
+        if (path := re.fullmatch(r"(?:--[\w-]+=|-\w)?(/tmp(?:/.*)?)", argument)) and not Path(path[1]).is_relative_to(here):
+            raise Refusal(EXIT_USAGE, f"{path[1]} would be in the container, and be lost with it; expected a path in the current folder")
+    ports, arguments = publish(arguments)
+    if sys.platform == "win32":
+        user = "1000:1000"
+    else:
+        user = f"{os.getuid()}:{os.getgid()}"
     # Nodes get their namespaces only without these protections.
     unconfined = ["seccomp=unconfined", "apparmor=unconfined", *(["unmask=ALL", "label=disable"] if kind == "podman" else ["systempaths=unconfined"])]
     return [
-        *("run", "--rm", "--init", "--interactive", f"--name={name}"),
+        *("--rm", "--init", "--interactive", "--read-only", "--tmpfs=/tmp:exec,mode=1777"),
         *(["--tty"] if all(map(os.isatty, range(3))) else []),
         "--userns=keep-id" if kind == "podman" else f"--user={user}",
         *(f"--security-opt={option}" for option in unconfined),
         *(f"--env={variable}" for variable in ["HOME=/tmp", "LANG=C.UTF-8", *variables]),
         *(mount(program, "/usr/local/bin/harness"), mount(here, in_linux(here)), f"--workdir={in_linux(here)}"),
         *ports,
-        "--entrypoint=/usr/local/bin/harness",
-        os.environ.get("HARNESS_IMAGE") or IMAGE,
+        "--entrypoint=harness",
+        image,
         *arguments,
     ]
 
@@ -138,27 +147,37 @@ def launch(arguments: list[str]) -> int:
     kind, engine, processor = find_engine()
     program = binary(processor)
     variables = [name for name in os.environ if name in VARIABLES or name.startswith("HARNESS_SECRET_")]
+    arguments = [translate(argument) for argument in arguments]
     if kind == "wsl":
         os.environ["WSLENV"] = ":".join(filter(None, [os.environ.get("WSLENV"), *variables]))
-        command = [*engine, "--exec", in_linux(program), *(translate(argument, None) for argument in arguments)]
+        return call([*engine, "--exec", in_linux(program), *arguments])
+    name, image = f"harness-{uuid.uuid4().hex}", os.environ.get("HARNESS_IMAGE") or IMAGE
+    command = [*engine, "run", f"--name={name}", *in_container(kind, image, program, variables, arguments)]
+    # A container outlives a client that is killed. The watcher's input ends with this process, however that ends.
+    quiet, remove = subprocess.DEVNULL, [*engine, "rm", "--force", name]
+    with subprocess.Popen([sys.executable, "-c", WATCHER, *remove], stdin=subprocess.PIPE, stdout=quiet, stderr=quiet, start_new_session=True):
+        code = call(command)
+    if code in (EXIT_USAGE, EXIT_BROKEN, EXIT_ENGINE):
+        print(f"note: this ran in {kind}, which sees only the current folder and the image {image}; see `harness manual install`", file=sys.stderr)
+    return EXIT_BROKEN if code == EXIT_ENGINE else code
+
+
+def call(command: list[str]) -> int:
+    """Runs the engine's client. It must get each signal once, since a second Ctrl-C ends a run without its report."""
+    client = subprocess.Popen(command, start_new_session=True)
+    if sys.platform == "win32":
+        # There are no sessions, and the console sends Ctrl-C to both.
+        signal.signal(signal.SIGINT, lambda *_: None)
     else:
-        name = f"harness-{uuid.uuid4().hex}"
-        command = [*engine, *in_container(kind, name, program, variables, arguments)]
-        # A container outlives a client that is killed. The watcher's input ends with this process, however that ends.
-        ends, alive = os.pipe()
-        os.set_inheritable(alive, True)
-        quiet = subprocess.DEVNULL
-        subprocess.Popen([sys.executable, "-c", WATCHER, *engine, "rm", "--force", name], stdin=ends, stdout=quiet, stderr=quiet, start_new_session=True)
-    if sys.platform != "win32":
-        os.execvp(command[0], command)
-    # The console sends Ctrl-C to the engine's client too, which passes it on.
-    signal.signal(signal.SIGINT, lambda *_: None)
-    return subprocess.call(command)
+        for number in (signal.SIGINT, signal.SIGTERM, signal.SIGHUP, signal.SIGWINCH):
+            signal.signal(number, lambda number, _: client.send_signal(number))
+    code = client.wait()
+    return code if code >= 0 else 128 - code
 
 
 def main() -> int:
     try:
         return launch(sys.argv[1:])
-    except (Refusal, OSError) as error:
+    except (Refusal, OSError, ValueError) as error:
         print(f"error: {error}", file=sys.stderr)
         return error.code if isinstance(error, Refusal) else EXIT_BROKEN

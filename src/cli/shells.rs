@@ -6,7 +6,7 @@ use std::path::PathBuf;
 use clap_complete::Shell;
 
 use super::EXIT_VALID;
-use super::exit::{Exit, broken};
+use super::exit::{Exit, broken, usage};
 use super::run::print;
 use output::OwnFiles;
 
@@ -34,6 +34,14 @@ pub fn completions(args: &CompletionsArgs, mut command: clap::Command) -> Exit {
 }
 
 pub fn man(ManArgs { folder }: &ManArgs, command: clap::Command) -> Exit {
+    if let Some(name) = folder
+        .to_str()
+        .filter(|name| !folder.exists() && !name.contains('/') && super::manual::page(name).is_ok())
+    {
+        return Err(usage(format!(
+            "expected a folder for man pages; `harness manual {name}` prints that page"
+        )));
+    }
     let mut command = command.disable_help_subcommand(true);
     command.build();
     let written = write_pages(&command, &mut OwnFiles::of(folder));

@@ -88,7 +88,7 @@ pub(crate) fn perform((workload, options, folder): (&Workload, &Options, &Folder
     let mut report = match report {
         Ok(Some(report)) => report,
         Ok(None) => return Ok(Outcome::default()),
-        Err(why) => return void(why),
+        Err(why) => return void(format!("{why}; `harness doctor` says what this machine allows")),
     };
     if let Ending::Refused(why) = &report.ending {
         return void(format!("the simulation was ended: {why}. Run it without --simulate"));

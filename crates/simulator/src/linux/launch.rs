@@ -44,8 +44,7 @@ fn wait_for_caller() {
 
 fn refused(error: &io::Error) -> io::Error {
     io::Error::other(format!(
-        "simulated time needs user namespaces with their own /proc, and ptrace, which this machine refuses ({error}); \
-         `harness doctor` says how to allow them"
+        "simulated time needs user namespaces with their own /proc, and ptrace, which this machine refuses ({error})"
     ))
 }
 

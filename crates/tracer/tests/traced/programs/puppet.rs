@@ -7,7 +7,7 @@ use std::ptr::null_mut;
 use std::thread;
 
 use tracer::old_calls::{
-    SYS_creat, SYS_link, SYS_mkdir, SYS_open, SYS_rename, SYS_symlink, SYS_time, SYS_unlink,
+    SYS_creat, SYS_link, SYS_mkdir, SYS_open, SYS_rename, SYS_rmdir, SYS_symlink, SYS_time, SYS_unlink,
 };
 
 use super::waits;
@@ -100,6 +100,7 @@ fn modern(number: i64, arguments @ [a, b, c, ..]: [i64; 6]) -> (i64, [i64; 6]) {
         }
         SYS_mkdir => (libc::SYS_mkdirat, [here, a, b, 0, 0, 0]),
         SYS_unlink => (libc::SYS_unlinkat, [here, a, 0, 0, 0, 0]),
+        SYS_rmdir => (libc::SYS_unlinkat, [here, a, libc::AT_REMOVEDIR.into(), 0, 0, 0]),
         SYS_link => (libc::SYS_linkat, [here, a, here, b, 0, 0]),
         SYS_symlink => (libc::SYS_symlinkat, [a, here, b, 0, 0, 0]),
         SYS_rename => (libc::SYS_renameat2, [here, a, here, b, 0, 0]),

@@ -1,6 +1,14 @@
 //! A gradebook's CSV file as the list of a class's students, and the same table with their points.
 //!
 //! Points are entered only where it is certain whose they are, and out of how many. The roster affects no run and no other output.
+//!
+//! | export | a student is found by | the points are scaled to |
+//! |---|---|---|
+//! | Canvas's gradebook | `ID` and name | `Points Possible` |
+//! | Moodle's grading worksheet | `Identifier` and name; a team by `Group` | `Maximum Grade` |
+//! | Gradescope's scores | `Submission ID` and name, or the names of the team | `Max Points` |
+//! | Blackboard's grade centre | `Username` | `Total Pts` in the heading |
+//! | any other | a name, login, address or number | `Max Points`, if there is such a column |
 
 use std::path::Path;
 

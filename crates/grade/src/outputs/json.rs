@@ -1,4 +1,8 @@
 //! `grades.json`: all points, for programs. Documented for users in `docs/guides/grading.md`.
+//!
+//! `unscored` has the violated checks that carry no points. `not_run` counts those of `failed` in which the
+//! submission did not run. If it did start, `breakdowns` says why it stopped: `crash`, `limit`, `bypass`, or
+//! `midway` for another failure of a node.
 
 use serde_json::{Value as Json, json};
 

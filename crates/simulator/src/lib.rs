@@ -3,6 +3,7 @@
 //! The simulator is the first process of new pid, mount and network namespaces, and traces all others. Sockets and files are real.
 //! No thread sleeps in the kernel: it stays stopped before a system call until that can finish. Time passes with each call that
 //! others can notice, and jumps to the next deadline when no thread is ready. `docs/guides/simulated-time.md` has the limits.
+//! `.ci/slow calls_do_what` compares the simulated system calls with the kernel's.
 //!
 //! This crate is internal to the harness, and its items may change in any version.
 

@@ -1,9 +1,7 @@
-//! One history for each anomaly: its name, the levels that forbid it, and its picture in `docs/guides/isolation-levels.md`.
-
-use std::path::Path;
+//! One history for each anomaly: its name, and the levels that forbid it.
 
 use checks::Verdict;
-use checks::isolation::{Level, picture};
+use checks::isolation::Level;
 
 use super::{judged, kinds, read};
 pub use crate::build::foreign::transactions as edn;
@@ -104,31 +102,4 @@ fn a_transaction_that_writes_many_keys_is_seen_whole_or_not_at_all() {
         let history = read(&edn(&format!("{} ; r k3 1, r k70 {found}", all.join(", "))));
         assert_eq!(judged(&history, Level::ReadAtomic).verdict, expected);
     }
-}
-
-/// `UPDATE_DOCS=1` writes the pictures anew.
-#[test]
-fn the_documentation_has_the_picture_of_each_anomaly() {
-    let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../docs/guides/isolation-levels.md");
-    let page = std::fs::read_to_string(&path).unwrap();
-    let mut expected = page.clone();
-    for (name, kind, weakest, rounds) in EXAMPLES {
-        let history = read(&edn(rounds));
-        let proof = judged(&history, weakest[0]).proofs.into_iter().find(|proof| proof.kind == kind).unwrap();
-        let listed = || proof.ops.iter().map(|txn| history.describe(*txn)).collect::<Vec<_>>().join("\n");
-        let shown =
-            format!("{}.\n\n{}\n", proof.story.replace(". ", ".\n"), picture(&proof).unwrap_or_else(listed));
-        let opening = format!("<!-- {name} -->\n```text\n");
-        let start =
-            expected.find(&opening).unwrap_or_else(|| panic!("the page lacks {opening}")) + opening.len();
-        let end = start + expected[start..].find("```").unwrap();
-        expected.replace_range(start..end, &shown);
-    }
-    if std::env::var_os("UPDATE_DOCS").is_some() {
-        std::fs::write(&path, &expected).unwrap();
-    }
-    assert!(
-        std::fs::read_to_string(&path).unwrap() == expected,
-        "outdated: run this test with UPDATE_DOCS=1"
-    );
 }

@@ -1,4 +1,8 @@
 //! What becomes of each key of the Compose specification. A key that is not listed here counts as a difference.
+//!
+//! Some things differ from Docker for every file. Hooks and health checks do not see the node's processes.
+//! The default host name is the service's. A `tmpfs` has no size. A node has no capabilities, and raw sockets
+//! only for ICMP.
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -21,7 +21,8 @@
 //! - **A power loss** undoes all that is not durable. A **torn** one keeps or undoes each overwritten sector by the seed, keeps a
 //!   first part of what was appended, and a first part of the changes of names. Data does not wait for earlier names.
 //!   An empty file after write and rename without a sync is possible, as POSIX allows; ext4 by default makes it unlikely.
-//! - A request of **Linux AIO** counts like its ordinary call, made at io_submit. That is also where it waits and fails.
+//! - A request of **Linux AIO** counts like its ordinary call, made at io_submit. That is also where it waits and fails,
+//!   whereas Linux would report an error in the request's event.
 //! - What is not synced stays so when the node is killed and started again, as in the page cache.
 //! - What the node created directly in /dev/shm is gone after a power loss.
 //!
@@ -41,6 +42,7 @@
 //!   looked at, so a program that relies on them for its names loses those.
 //! - Whatever changes the node's files without being traced must be followed by a checkpoint.
 //! - sync(2) cannot report an error, and so takes effect. A failed sync drops no pages of a file that is open more than once.
+//!   Dropped pages are gone at once, whereas Linux may show them until it evicts them.
 //! - A full disk lets the node fill holes and store to mappings, and statfs shows the real free space. It knows only of the space
 //!   that the node itself has reserved.
 //! - The tracer does not end System V objects, change the boot id, or keep the node's connections from being closed.

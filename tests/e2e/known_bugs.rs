@@ -1,4 +1,4 @@
-//! Workloads of docs/background/published-bugs.md and docs/background/found-bugs.md, most with systems that CI installs: each finds its bug, and
+//! Workloads of docs/background/bugs.md, most with systems that CI installs: each finds its bug, and
 //! passes without it.
 
 use std::path::Path;

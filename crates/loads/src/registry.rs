@@ -1,4 +1,16 @@
 //! The list of loads, and lookups in it.
+//!
+//! # Adding a kind of load
+//!
+//! 1. Write a file with a `Load`, and replace what does not fit in `Load::DEFAULT`. `set.rs` is a short
+//!    example. `bank.rs` has a set-up, `queue.rs` is drained in the end, and `lock.rs` reacts to results.
+//! 2. Add its `mod` line to `lib.rs` and a row to `LOADS`. Name it in the `loads` of the checks that can
+//!    judge it.
+//! 3. Describe it in `docs/reference/loads.md`. Write the generated pages and the snapshots of errors anew.
+//!
+//! Nothing else changes if each operation has at most one key, and the load settles in one of the ways of
+//! `crates/run/src/settle/`. A new shape of operation, as the steps of `txn`, reaches into the readers, the
+//! clients and the reports. These never compare the name of an operation, but ask its `OpSpec`.
 
 use histories::history::{History, Value};
 

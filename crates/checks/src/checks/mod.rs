@@ -1,5 +1,28 @@
 //! The registry of checks. Those that need nodes, versions or faults have a file or folder here, and a row in `OF_RUNS`. The
 //! plain ones come from their rows in [`plain::REGISTRY`].
+//!
+//! # Adding a check
+//!
+//! 1. Write `my_check.rs` here with a `Check`, and add its `mod` line and its row in `OF_RUNS`.
+//! 2. Name it in `docs/reference/checks.md` and `docs/reference/compatibility.md`.
+//! 3. Give each kind of violation an entry or a headline in `crates/checks/violations.md`.
+//! 4. First test the cases in which a correct system looks wrong: a write that timed out and took effect
+//!    later or never, a higher version from a slower clock, a kill with `durability = "memory"`.
+//! 5. Give a bundled node the bug that it is to find.
+//!
+//! A check keeps these rules:
+//!
+//! - It reports only what no correct system could have produced. Nodes also crash by themselves:
+//!   `history.lives` has all their processes, `history.faults` only what the harness did.
+//! - The `ops` of a violation are minimal. There is at most one violation for each kind and key, worst first,
+//!   up to `MAX_VIOLATIONS`; `affected` has the exact counts.
+//! - Each `Cause` has a test in which its condition does not hold. It says that a node always does something
+//!   only if that explains all that the node did.
+//! - With nothing to judge it is `unknown`, and `reason` names, in backticks, a setting that helps.
+//! - It takes about n log n for millions of operations, and does not copy them all.
+//!
+//! In `crates/checks/tests/checks/`, `saboteurs/` tries every check against broken systems, and
+//! `sim/lww/tests.rs` against correct ones. Each lists the checks to which it does not apply.
 
 pub mod assertions;
 mod availability;

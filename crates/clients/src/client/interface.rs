@@ -1,4 +1,10 @@
 //! What the load, the probes and `harness try` need of a client, however it reaches its node.
+//!
+//! A new kind of client implements `Client`, and is chosen in `connect.rs`. Its `Protocol` says what the
+//! system can do; `program/description.rs` makes one for a client without a protocol file.
+//!
+//! A new protocol needs no code, only a file in `workloads/protocols/` and new snapshots of the errors that
+//! list them. There `fail` means that the operation did not happen and never will. In doubt it is `info`.
 
 use std::fmt::Debug;
 use std::time::Duration;

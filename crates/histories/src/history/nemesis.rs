@@ -1,4 +1,11 @@
 //! What the harness itself records: the run, the processes of nodes, and faults with the evidence that they took effect.
+//!
+//! # Adding a field of the history
+//!
+//! 1. What a workload declares is a field of `Declared`. What the harness observes is a variant of `Event`,
+//!    which `reader/harness.rs` puts into `History`.
+//! 2. Say in `reader/older.rs` what holds for files that lack it.
+//! 3. Describe it in `docs/reference/history-format.md`.
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -3,6 +3,9 @@
 //! Some things differ from Docker for every file. Hooks and health checks do not see the node's processes.
 //! The default host name is the service's. A `tmpfs` has no size. A node has no capabilities, and raw sockets
 //! only for ICMP.
+//!
+//! If a new key is to act as under Docker, ask for its effect in a file of `tests/docker/`. `compare.py`
+//! there prints the answers of both.
 
 use std::collections::{BTreeMap, BTreeSet};
 

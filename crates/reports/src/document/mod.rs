@@ -2,6 +2,10 @@
 //!
 //! A document holds texts as they came from nodes and users; only the renderers escape them. Documents are joined with `+`, and
 //! the functions that make one return an empty document for empty content.
+//!
+//! Build a new section in `sections.rs` from the functions here; it then serves the terminal, Markdown and
+//! the page. `detail` marks text for which a terminal has no room, and `choice` gives shorter forms for one
+//! screen.
 
 mod grid;
 pub mod html;

@@ -3,6 +3,16 @@
 //! It uses no network, no fonts and only its own script; its content security policy blocks all others.
 //! Its texts are [documents](crate::document), and those in pictures pass through [`shown`]. The data for the script contains
 //! no `<`.
+//!
+//! # Changing the page
+//!
+//! - `columns.rs` puts the operations into the page and `script/data.js` takes them out, so change them
+//!   together.
+//! - The parts of the script share one scope, and `whole.rs` joins them. There is no build step and no
+//!   library. The script shows a node's text only through `textContent`.
+//! - `imported.rs` puts another tool's history into the terms of a run, so that there is only one page.
+//! - The page of `harness lab` (`crates/lab/src/page/`) uses these styles, and this drawing of time and
+//!   faults.
 
 mod assertions;
 mod axes;

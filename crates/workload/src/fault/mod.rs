@@ -1,7 +1,7 @@
 //! Faults. Each fault of a workload expands to a few [`Demand`]s from a small closed set, each in force for a
 //! time window.
 //!
-//! The state of the system is a **fold over the demands in force** (see CONTRIBUTING): at each boundary of a
+//! The state of the system is a **fold over the demands in force**: at each boundary of a
 //! window the desired state of all nodes and links is recomputed from all demands in force, and the
 //! difference is applied. Overlapping faults therefore compose, and lifting a fault needs no undo.
 

@@ -1,4 +1,8 @@
 //! The tables of a workload file: keys, limits and defaults.
+//!
+//! A new key needs only a line with a doc comment in its table, from which its field, its schema and its row
+//! in the manual follow. Its default must keep what existing files mean. The types are in
+//! `crates/config/src/types.rs`, and the keys of rubrics in `crates/grade/src/parse/keys.rs`.
 
 use std::time::Duration;
 

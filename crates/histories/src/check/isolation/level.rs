@@ -1,4 +1,7 @@
 //! The isolation levels, and which dependencies between transactions each of them respects.
+//!
+//! A new level needs a variant of `Level`, a line in `checks.rs` and in the `REGISTRY` of plain checks, and
+//! its definition in `crates/checks/tests/checks/isolation/oracle.rs`.
 
 use std::str::FromStr;
 

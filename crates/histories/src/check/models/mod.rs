@@ -4,6 +4,14 @@
 //! operation could not have had this result in this state. [`Spec::decode`] maps the *outcome* of an operation to one
 //! of three meanings: it took effect ([`Meaning::Must`]), it may have taken effect at any time after its invocation
 //! ([`Meaning::May`]), or it is irrelevant ([`Meaning::Nothing`]).
+//!
+//! # Adding a model
+//!
+//! 1. Write a file here with a `Spec`, and name it in `Model`; also in `by_key` if it is not one object for
+//!    each key.
+//! 2. Add it to `of_model` in `check/machine.rs`, and its functions to `infer.rs`. If an outcome can have two
+//!    meanings, infer the model that claims less.
+//! 3. Name it in the help of `src/cli/check/mod.rs` and in `docs/guides/checking-histories.md`.
 
 mod counter;
 mod infer;

@@ -1,4 +1,18 @@
 //! The list of plain checks, and the ways to find one.
+//!
+//! # Adding a plain check
+//!
+//! A plain check needs nothing but operations, so it judges histories of any origin.
+//!
+//! 1. Write a file with a `PlainCheck`. Its head says what is checked, by which source, at what cost, and why
+//!    that is sound.
+//! 2. Add a row to `REGISTRY`, and one to `docs/reference/checks.md`. Unless it is for registers, name its
+//!    loads in `Check::of` of the crate `checks`.
+//! 3. For a level of the strength ladder, add a line to `LEVELS` in `check/ladder.rs`, and name it in the
+//!    help of `src/cli/check/mod.rs`.
+//! 4. Test it against an oracle that is written from the definition, as
+//!    `crates/checks/tests/checks/linear_oracle/` is. A new kind of object needs a line in `OBJECTS` of
+//!    `proofs.rs` beside that folder.
 
 use super::check::PlainCheck;
 use super::registration::Registration;

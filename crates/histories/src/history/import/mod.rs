@@ -17,6 +17,10 @@
 //! `[key value]`, as written by Jepsen's `independent`. This is decided by the first invocation, since a read of a
 //! plain register has the value `nil`, and one with a key `[key nil]`. An operation without a completion has an
 //! unknown outcome. Transactions may come without invocations and without processes, as Elle takes them.
+//!
+//! A new format needs a reader here that pushes `Draft`s into `Pairing`, a name in `Format`, and a way to
+//! tell it in `Format::sniff`. Writers are in `export/`; test one by reading its output with somebody else's
+//! library and ours.
 
 mod clients;
 mod draft;

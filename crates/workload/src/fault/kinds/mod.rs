@@ -1,4 +1,23 @@
 //! All kinds of faults: their syntax and the demands they expand to. One file per fault; see [`FAULTS`].
+//!
+//! # Adding a fault
+//!
+//! 1. Write `my_fault.rs` here with a `FaultKind`, and add its `mod` line and its line in `FAULTS`.
+//!    `NodeFault` and `LinkFault` do the same to each node or link, and know roles such as `leader`.
+//! 2. Give it a row in `effects` (`crates/histories/src/history/impact.rs`), which tells checks, reports and
+//!    searches what it does.
+//! 3. Write the generated pages anew.
+//!
+//! That is all if the existing demands can express it. A new demand or impairment also needs:
+//!
+//! - its place in `fold.rs`;
+//! - carrying out, in `nemesis.rs` and `crates/run/src/drive/faults.rs`; for an impairment in
+//!   `crates/network/src/link/policy.rs`, and for a fault of a machine in `nemesis/machines.rs`;
+//! - evidence that it took effect: a field of `Evidence` or a variant of `Seen`, which
+//!   `crates/reports/src/evidence.rs` puts into words.
+//!
+//! A new trigger is a variant of `When`, which `nemesis/watch.rs` recognises. `crates/search/src/hunt/aim.rs`
+//! says after which faults it is worth waiting for.
 
 pub use super::draw::Draw;
 pub(super) use kind::table;

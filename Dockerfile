@@ -3,6 +3,7 @@
 #     docker build -t harness .
 
 # The binary is linked dynamically, so BASE_IMAGE needs a glibc at least as new as that of RUST_IMAGE.
+# It also needs `useradd`, and must have no user 1000.
 ARG RUST_IMAGE=rust:1-slim-bookworm
 ARG BASE_IMAGE=python:3.12-slim-bookworm
 

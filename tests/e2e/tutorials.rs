@@ -50,5 +50,6 @@ cases! {
         by_an_instructor => follow("grade-a-class.md"),
         by_an_author => follow("own-assignment.md"),
         by_an_engineer => follow("own-system.md"),
+        with_three_replicas => follow("three-replicas.md"),
     }
 }

@@ -4,7 +4,7 @@ use std::fmt::Write as _;
 use std::fs;
 use std::path::{Path, PathBuf};
 
-use clap::{Arg, Command};
+use clap::Command;
 use regex::Regex;
 
 use super::help::GROUPS;
@@ -53,28 +53,6 @@ fn commands() -> Vec<Command> {
         .collect()
 }
 
-/// The name of an argument, and its row.
-fn row(arg: &Arg) -> (String, String) {
-    let takes_value = arg.get_action().takes_values();
-    let value = arg.get_value_names().filter(|_| takes_value).map(|names| names[0].to_string());
-    let long = arg.get_long().map(|long| format!("--{long}"));
-    let parts = [arg.get_short().map(|short| format!("-{short},")), long.clone(), value.clone()];
-    let mut about = arg.get_help().map(ToString::to_string).unwrap_or_default();
-    let values = arg.get_possible_values().into_iter().filter(|it| !it.is_hide_set());
-    let values = Vec::from_iter(values.map(|it| format!("`{}`", it.get_name())));
-    if !values.is_empty() && !arg.is_hide_possible_values_set() {
-        write!(about, " ({})", values.join(", ")).unwrap();
-    }
-    if let ([default], true) = (arg.get_default_values(), takes_value)
-        && !default.is_empty()
-    {
-        write!(about, " [default: {}]", default.display()).unwrap();
-    }
-    let [name, about] = [Vec::from_iter(parts.into_iter().flatten()).join(" "), about.replace('<', "\\<")]
-        .map(|cell| cell.replace('|', "\\|").replace('\n', " "));
-    (format!("`{}`", long.or(value).unwrap()), format!("| `{name}` | {} |\n", about.trim()))
-}
-
 #[test]
 fn each_command_is_in_one_group() {
     let cli = super::command();
@@ -85,26 +63,14 @@ fn each_command_is_in_one_group() {
 }
 
 #[test]
-fn the_reference_has_every_command_and_flag() {
-    let (mut page, mut told) = (String::new(), Vec::<(String, String)>::new());
-    for command in commands() {
-        let name = command.get_bin_name().unwrap();
-        write!(page, "\n## `{name}`\n\n{}.\n", command.get_about().unwrap()).unwrap();
-        let (mut rows, mut shared) = (String::new(), std::collections::BTreeMap::<_, Vec<_>>::new());
-        for (flag, row) in
-            command.get_arguments().filter(|it| !it.is_hide_set() && it.get_id() != "help").map(row)
-        {
-            if let Some((_, first)) = told.iter().find(|(known, _)| *known == row) {
-                shared.entry(first.clone()).or_default().push(flag);
-            } else {
-                rows += &row;
-                told.push((row, name.to_owned()));
-            }
+fn the_reference_has_every_command() {
+    let (cli, mut page) = (super::command(), String::new());
+    for (title, names) in GROUPS {
+        write!(page, "\n## {title}\n\n| command | purpose |\n|---|---|\n").unwrap();
+        for name in names {
+            let about = cli.find_subcommand(name).unwrap().get_about().unwrap();
+            writeln!(page, "| `{name}` | {about} |").unwrap();
         }
-        page.extend((!rows.is_empty()).then(|| format!("\n| argument | meaning |\n|---|---|\n{rows}")));
-        page.extend(
-            shared.iter().map(|(first, flags)| format!("\nAs for `{first}`: {}.\n", flags.join(", "))),
-        );
     }
     ends_with("commands.md", &page);
 }
@@ -141,25 +107,25 @@ fn the_reference_has_every_exit_code() {
 fn the_reference_has_every_kind_of_violation() {
     let mut page = String::new();
     for group in KINDS.chunk_by(|one, next| one.group == next.group) {
-        write!(
-            page,
-            "\n## {}\n\n| kind | the rule that was broken | found by |\n|---|---|---|\n",
-            group[0].group
-        )
-        .unwrap();
-        for alike in group.chunk_by(|one, next| one.rule == next.rule) {
-            let names = Vec::from_iter(alike.iter().map(|kind| format!("`{}`", kind.name))).join(", ");
-            let checks = alike.iter().flat_map(|kind| &kind.headlines).flat_map(|it| it.of.split(", "));
-            writeln!(
-                page,
-                "| {names} | {} | {} |",
-                alike[0].rule,
-                Vec::from_iter(histories::unique(checks)).join(", ")
-            )
-            .unwrap();
-        }
+        let names = Vec::from_iter(group.iter().map(|kind| format!("`{}`", kind.name)));
+        write!(page, "\n## {}\n\n{}\n", group[0].group, names.join(", ")).unwrap();
     }
     ends_with("violations.md", &page);
+}
+
+/// Only the second column is generated.
+#[test]
+fn the_reference_has_the_loads_of_every_check() {
+    let row = |line: &str| {
+        let (name, rest) = line.strip_prefix("| `")?.split_once("` | ")?;
+        let (check, (_, about)) = (checks::find(name)?, rest.split_once("| ")?);
+        let names = Vec::from_iter(check.loads.iter().map(|load| load.name));
+        let loads = if check.is_of_any_load() { "any".to_owned() } else { names.join(", ") };
+        Some(format!("| `{name}` | {loads} | {about}"))
+    };
+    is_unchanged("checks.md", |page| {
+        page.lines().map(|line| row(line).unwrap_or_else(|| line.to_owned()) + "\n").collect()
+    });
 }
 
 /// This covers the pages whose commands need hosts, images or a running cluster, which `tests/e2e/guides.rs` cannot run.

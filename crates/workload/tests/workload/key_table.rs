@@ -12,6 +12,14 @@ use workload::schema::schema;
 const BEGIN: &str = "<!-- keys:begin -->\n";
 const END: &str = "<!-- keys:end -->";
 const HEAD: &str = "| key | value | default | meaning |\n|---|---|---|---|\n";
+/// The keys that only the harness writes, each with its table.
+const WRITTEN: [(&str, &str); 5] = [
+    ("cluster", "commands-outside"),
+    ("cluster", "absent"),
+    ("cluster", "doubts"),
+    ("fault", "draws"),
+    ("director", "skip-faults"),
+];
 
 fn is_target(schema: &Json) -> bool {
     schema["anyOf"] == Target::schema()["anyOf"]
@@ -67,10 +75,11 @@ fn form(schema: &Json) -> String {
 }
 
 /// The described keys of a table. Those without a description, such as the operations of `mix`, are explained by
-/// their table.
+/// their table. Those that are [`WRITTEN`] are listed apart.
 fn keys(table: &Json) -> impl Iterator<Item = (&String, &Json)> {
     let all = table["properties"].as_object().into_iter().flatten();
-    all.filter(|(_, key)| key["description"].is_string())
+    let is_written = |name: &str| WRITTEN.iter().any(|(_, written)| *written == name);
+    all.filter(move |(name, key)| key["description"].is_string() && !is_written(name.as_str()))
 }
 
 /// A key's description and the default with which it ends, if any.
@@ -151,7 +160,17 @@ fn tables(document: &Json) -> String {
             _ => write!(sections, "\n{HEAD}{}", rows(table, "")).unwrap(),
         }
     }
-    format!("\n{top}{sections}\n")
+    format!("\n{top}{sections}\n{}\n", written_keys(document))
+}
+
+fn written_keys(document: &Json) -> String {
+    let names = WRITTEN.map(|(table, name)| {
+        let key = &document["properties"][table];
+        let inner = key.get("items").unwrap_or(key);
+        assert!(inner["properties"][name].is_object(), "there is no key {table}.{name}");
+        format!("`{table}.{name}`")
+    });
+    format!("### Keys that the harness writes\n\n{}. `harness schema` describes them.\n", names.join(", "))
 }
 
 /// Asserts that `complete` changes nothing in a page of the reference.

@@ -43,6 +43,8 @@ pub static ALWAYS_SERVED: Check = Check {
     ..SERVED
 };
 
+/// A server that handles one connection at a time fails this in the few runs in which a cut falls inside a
+/// peer's request, unless it soon gives up on that peer.
 pub static LOCAL_WRITES: Check = Check {
     name: "local-writes",
     about: "Nodes that each give out their own versions take writes also while a peer is away.",

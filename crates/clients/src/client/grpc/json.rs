@@ -115,6 +115,7 @@ fn plain(json: &Json) -> String {
 }
 
 /// A field with its default is shown, although it is not sent: `success: false` is what a rule looks for.
+/// Such a default is not taken for a hint, token, role, term, version or number of `acks`.
 fn members(message: &DynamicMessage) -> Json {
     let kind = message.descriptor();
     let fields = kind.fields().filter(|field| !field.supports_presence() || message.has_field(field));

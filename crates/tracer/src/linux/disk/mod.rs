@@ -26,6 +26,10 @@
 //! - What is not synced stays so when the node is killed and started again, as in the page cache.
 //! - What the node created directly in /dev/shm is gone after a power loss.
 //!
+//! The rules for data are from fsync(2), msync(2), open(2), pwritev2(2), close(2), sync_file_range(2) and Linux's `mm/msync.c`.
+//! Those for names and shrinking are from ext4(5), truncate(2), fallocate(2), and tables 1 and 3 of Pillai et al., "All File
+//! Systems Are Not Created Equal", OSDI 2014. That data does not wait for earlier names is harsher than they found ext4 to be.
+//!
 //! Faults touch regular files and folders on the usual file systems, including overlays and tmpfs. They leave out the folders that
 //! are named as untouched, POSIX and System V shared memory, memfds, devices, pipes, /proc and the like, and synchronous mounts.
 //! The real fsync is skipped where the kernel would accept it.

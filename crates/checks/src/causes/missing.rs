@@ -256,17 +256,21 @@ fn why_lost_later(facts: &Facts, state: ShownState, last: ObservationId) -> Caus
 /// If a node never showed any write taken by other nodes, or by `from`.
 fn none_shown(facts: &Facts, from: Option<NodeId>, node: NodeId) -> Cause {
     let is_other = |writer: NodeId| writer != node && from.is_none_or(|from| from == writer);
-    let mut last = vec![0; facts.keys.all().len()];
+    let mut last = vec![(0, None); facts.keys.all().len()];
     for observation in facts.observations.iter().filter(|observation| observation.node == node) {
         if observation.writer.is_some_and(|id| is_other(facts.write(id).node)) {
             return Cause::none();
         }
         let last = &mut last[observation.key as usize];
-        *last = observation.asked_ns().max(*last);
+        if observation.asked_ns() >= last.0 {
+            *last = (observation.asked_ns(), observation.stamp);
+        }
     }
     let chance = |write: &&Write| {
-        let last_ns = last[write.key as usize];
-        let kept = facts.disk || facts.same_life(node, write.op.invoked_ns, last_ns);
+        let (last_ns, held) = last[write.key as usize];
+        // One that was not later than what the node held may have arrived and lost.
+        let is_later = held.zip(write.stamp).is_none_or(|(held, own)| held.ts < own.ts);
+        let kept = is_later && (facts.disk || facts.same_life(node, write.op.invoked_ns, last_ns));
         is_other(write.node) && write.acked() && !write.deletes() && write.acked_ns() < last_ns && kept
     };
     let count = facts.writes.iter().filter(chance).count();

@@ -52,11 +52,24 @@ fn peers_that_refuse_every_update_decide_no_tie() {
     assert_eq!(cause(&build, "convergence", "diverged"), still);
     assert!(!build.kinds("lww").contains(&"wrong-tie-winner"), "{:?}", build.kinds("lww"));
     assert_eq!(cause(&build, "lww", "two-values-one-version"), still);
-    // If clocks advance, only the second part is true.
+    // If clocks advance in step, every write may have arrived and lost a tie.
     let build = deaf(|round| round + 1);
+    assert_eq!(cause(&build, "convergence", "diverged"), "");
+    // Those to other keys have nothing to lose to.
+    let others = ["a", "b", "c", "d", "e"].into_iter().zip(1..);
+    let alone = others.fold(build.clone(), |build, (key, at)| {
+        let ms = 400 + 20 * at as u64;
+        build.write(7, "C", (key, 100 + at), &format!("{}C", 6 + at), [ms, ms + 5]).read(
+            8,
+            "B",
+            (key, None),
+            "",
+            [ms + 300, ms + 305],
+        )
+    });
     assert_eq!(
-        cause(&build, "convergence", "diverged"),
-        "B never showed a single write that other nodes had taken, of 12 that were acknowledged."
+        cause(&alone, "convergence", "diverged"),
+        "B never showed a single write that other nodes had taken, of 5 that were acknowledged."
     );
     let told = build.judge("lww").violations;
     assert!(told.iter().all(|violation| !violation.cause.contains("clock")), "{told:#?}");

@@ -49,7 +49,7 @@ class User:
 
 
 def linux(home, wheel):
-    user = User(home)
+    user = User(home, PYTHONPATH="/usr/lib/python3/dist-packages")
     assert shutil.which("cargo", path=user.env["PATH"]) is None
     user.run("pip", "install", "--no-index", wheel)
     user.run("harness", "init", "lab2", ".")
@@ -59,6 +59,9 @@ def linux(home, wheel):
     trials = user.run("harness", "doctor").splitlines()
     assert len(trials) == 6 and all(line.startswith("ok ") for line in trials), trials
     assert (home / "venv/share/licenses/harness/crates.txt").is_file()
+    # With Debian's pytest, and without the environment on the PATH.
+    failed = user.run(home / "venv/bin/python", "-m", "pytest", "workloads/lab2/rule2-replicate.toml", code=1, PATH="/usr/bin:/bin")
+    assert "[diverged]" in failed and "1 failed" in failed, failed
 
 
 def containers(name):
@@ -99,7 +102,7 @@ def launcher(home, wheel):
         user.run("pip", "install", "--no-index", "--platform=macosx_14_0_arm64", "--only-binary=:all:", f"--target={home}/site", wheel)
         user.env["PATH"] = f"{home}/site/bin:/usr/bin:/bin:{Path(shutil.which('docker')).parent}"
         assert "Install Docker Desktop or podman" in user.run("harness", "list", code=4, PATH=f"{home}/site/bin")
-        assert "be lost with it" in user.run("harness", "run", "outage", "--results=/tmp/lost", code=2)
+        assert "sees only the current folder" in user.run("harness", "run", "outage", "--results=/tmp/lost", code=4)
         assert "sees only the current folder" in user.run("harness", "init", "lab2", "/lost", code=4)
         assert " harness try lab2" in user.run("harness", "init", "lab2", user.folder / "start")
         assert "MISSING" not in (trials := user.run("fault-harness", "doctor")), trials

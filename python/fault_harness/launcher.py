@@ -1,11 +1,10 @@
-"""Runs the Linux binary with the same arguments in Docker, podman or WSL."""
+"""The command `harness` on macOS and Windows: runs the Linux binary from `bin/` with the same arguments in Docker, podman or WSL."""
 
 from __future__ import annotations
 
 import argparse
 import filecmp
 import os
-import re
 import shlex
 import shutil
 import signal
@@ -28,6 +27,8 @@ ENGINES = {
 }
 PROCESSORS = {"amd64": "x86_64", "x86_64": "x86_64", "arm64": "aarch64", "aarch64": "aarch64"}
 ANSWERS_WITHIN_S = 30
+# All that a container can write to besides the current folder. In /tmp a user might put results, and lose them with it.
+SCRATCH = "/run/scratch"
 VARIABLES = ("HARNESS_DATE", "NO_COLOR", "TERM", "CI", "TF_BUILD", "TEAMCITY_VERSION", "GITHUB_ACTIONS")
 # Runs its arguments as a command when its input ends.
 WATCHER = "import subprocess, sys; sys.stdin.read(); subprocess.run(sys.argv[1:])"
@@ -118,10 +119,6 @@ def mount(source: Path, target: str) -> str:
 
 def in_container(kind: str, image: str, program: Path, variables: list[str], arguments: list[str]) -> list[str]:
     here = Path.cwd().resolve()
-    # Nothing else outside of the current folder can be written to.
-    for argument in arguments:
-        if (path := re.fullmatch(r"(?:--[\w-]+=|-\w)?(/tmp(?:/.*)?)", argument)) and not Path(path[1]).is_relative_to(here):
-            raise Refusal(EXIT_USAGE, f"{path[1]} would be in the container, and be lost with it; expected a path in the current folder")
     ports, arguments = publish(arguments)
     if sys.platform == "win32":
         user = "1000:1000"
@@ -130,11 +127,11 @@ def in_container(kind: str, image: str, program: Path, variables: list[str], arg
     # Nodes get their namespaces only without these protections.
     unconfined = ["seccomp=unconfined", "apparmor=unconfined", *(["unmask=ALL", "label=disable"] if kind == "podman" else ["systempaths=unconfined"])]
     return [
-        *("--rm", "--init", "--interactive", "--read-only", "--tmpfs=/tmp:exec,mode=1777"),
+        *("--rm", "--init", "--interactive", "--read-only", f"--tmpfs={SCRATCH}:exec,mode=1777"),
         *(["--tty"] if all(map(os.isatty, range(3))) else []),
         "--userns=keep-id" if kind == "podman" else f"--user={user}",
         *(f"--security-opt={option}" for option in unconfined),
-        *(f"--env={variable}" for variable in ["HOME=/tmp", "LANG=C.UTF-8", *variables]),
+        *(f"--env={variable}" for variable in [f"HOME={SCRATCH}", f"TMPDIR={SCRATCH}", "LANG=C.UTF-8", *variables]),
         *(mount(program, "/usr/local/bin/harness"), mount(here, in_linux(here)), f"--workdir={in_linux(here)}"),
         *ports,
         "--entrypoint=harness",

@@ -37,9 +37,7 @@ struct Trial {
 pub fn main() -> Exit {
     let has_networks = own_network::is_available().map_err(broken)?;
     let isolation = sandbox::probe().map_err(broken)?;
-    // Only root outside of a user namespace can give nodes other users.
-    let stays_root = isolation.root
-        || nix::unistd::geteuid().is_root() && !network::machine::is_privileged().map_err(broken)?;
+    let stays_root = isolation.root || super::isolation::is_powerless_root()?;
     let holds = |is_so: bool, why: &str| if is_so { Ok(()) } else { Err(why.to_owned()) };
     let forbidden = "user namespaces are forbidden";
     let namespaces = allow_namespaces(

@@ -107,6 +107,11 @@ pub fn interrupt() -> Result<Interrupt, (u8, String)> {
     Interrupt::install().map_err(|error| (EXIT_BROKEN, format!("cannot listen for signals: {error}")))
 }
 
+/// Whether this is a root who cannot give nodes other users, such as that of a container.
+pub fn is_powerless_root() -> Result<bool, (u8, String)> {
+    Ok(nix::unistd::geteuid().is_root() && !network::machine::is_privileged().map_err(super::exit::broken)?)
+}
+
 /// Prints an error, and returns its exit code.
 pub fn fail((code, why): (u8, String)) -> u8 {
     eprintln!("error: {why}");

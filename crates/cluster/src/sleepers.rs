@@ -6,6 +6,8 @@
 
 use std::time::Duration;
 
+use nix::time::{ClockId, clock_gettime};
+
 use super::process::Pid;
 
 /// Threads with timers of their own in the Java and JavaScript runtimes, whatever the program does: their names in /proc.
@@ -43,13 +45,13 @@ pub fn longest_sleep(pid: Pid, longest: Duration) -> Option<Duration> {
     let wait = |thread: &std::path::PathBuf| std::fs::read_to_string(thread.join("syscall")).ok();
     if let [main, first, ..] = &threads[..]
         && name(main).trim() == "node"
-        && wait(first).is_some_and(|wait| linux::is_epoll(&wait))
+        && wait(first).is_some_and(|wait| is_epoll(&wait))
     {
         threads.remove(1);
     }
     threads.retain(|thread| !RUNTIME_THREADS.contains(&name(thread).trim()));
     let waits = threads.iter().filter_map(wait);
-    waits.filter_map(|wait| linux::sleep(&wait, read)).filter(|sleep| *sleep <= longest).max()
+    waits.filter_map(|wait| sleep(&wait, read)).filter(|sleep| *sleep <= longest).max()
 }
 
 /// Whether a thread of process `pid` is waiting for its standard input.
@@ -61,96 +63,87 @@ pub fn reads_input(pid: Pid) -> bool {
     waits.any(|wait| wait.starts_with(&read))
 }
 
-mod linux {
-    use std::time::Duration;
+/// How a system call specifies its timeout. The first field is the index of the argument.
+#[derive(Clone, Copy)]
+enum Timeout {
+    /// Milliseconds; negative: none.
+    Millis(usize),
+    /// Address of a relative time: seconds, and fractions of which there are this many per second. Null: none.
+    Relative(usize, u32),
+    /// Address of an absolute time of this clock. Null: none.
+    Absolute(usize, ClockId),
+}
 
-    use nix::time::{ClockId, clock_gettime};
+const NANOS: u32 = 1_000_000_000;
+/// Sleep of an idle Go program's monitor thread if no timer is due earlier, (s, ns).
+const GO_MONITOR: (i64, i64) = (60, 0);
 
-    /// How a system call specifies its timeout. The first field is the index of the argument.
-    #[derive(Clone, Copy)]
-    enum Timeout {
-        /// Milliseconds; negative: none.
-        Millis(usize),
-        /// Address of a relative time: seconds, and fractions of which there are this many per second. Null: none.
-        Relative(usize, u32),
-        /// Address of an absolute time of this clock. Null: none.
-        Absolute(usize, ClockId),
-    }
-
-    const NANOS: u32 = 1_000_000_000;
-    /// Sleep of an idle Go program's monitor thread if no timer is due earlier, (s, ns).
-    const GO_MONITOR: (i64, i64) = (60, 0);
-
-    /// Timeout of the system call in this line of `/proc/PID/task/TID/syscall`, if it has one. `read` returns
-    /// two words of the process's memory.
-    pub fn sleep(line: &str, read: impl Fn(u64) -> Option<(i64, i64)>) -> Option<Duration> {
-        let mut words = line.split_ascii_whitespace();
-        let call: libc::c_long = words.next()?.parse().ok()?;
-        let arguments: Vec<u64> =
-            words.map_while(|word| u64::from_str_radix(word.strip_prefix("0x")?, 16).ok()).collect();
-        let time = |seconds: i64, parts: i64, to_a_second: u32| {
-            let (seconds, parts) = (u64::try_from(seconds).ok()?, u32::try_from(parts).ok()?);
-            Some(Duration::new(seconds, parts.checked_mul(NANOS / to_a_second)?))
-        };
-        match timeout(call, &arguments)? {
-            Timeout::Millis(place) => {
-                // An int: the upper half of the register is undefined.
-                let millis = *arguments.get(place)? as u32 as i32;
-                Some(Duration::from_millis(u64::try_from(millis).ok()?))
-            }
-            Timeout::Relative(place, to_a_second) => {
-                let (seconds, parts) = read(*arguments.get(place).filter(|address| **address != 0)?)?;
-                let is_monitor = call == libc::SYS_futex && (seconds, parts) == GO_MONITOR;
-                time(seconds, parts, to_a_second).filter(|_| !is_monitor)
-            }
-            Timeout::Absolute(place, clock) => {
-                let (seconds, parts) = read(*arguments.get(place).filter(|address| **address != 0)?)?;
-                let now = Duration::from(clock_gettime(clock).ok()?);
-                Some(time(seconds, parts, NANOS)?.saturating_sub(now))
-            }
+/// Timeout of the system call in this line of `/proc/PID/task/TID/syscall`, if it has one. `read` returns
+/// two words of the process's memory.
+fn sleep(line: &str, read: impl Fn(u64) -> Option<(i64, i64)>) -> Option<Duration> {
+    let mut words = line.split_ascii_whitespace();
+    let call: libc::c_long = words.next()?.parse().ok()?;
+    let arguments: Vec<u64> =
+        words.map_while(|word| u64::from_str_radix(word.strip_prefix("0x")?, 16).ok()).collect();
+    let time = |seconds: i64, parts: i64, to_a_second: u32| {
+        let (seconds, parts) = (u64::try_from(seconds).ok()?, u32::try_from(parts).ok()?);
+        Some(Duration::new(seconds, parts.checked_mul(NANOS / to_a_second)?))
+    };
+    match timeout(call, &arguments)? {
+        Timeout::Millis(place) => {
+            // An int: the upper half of the register is undefined.
+            let millis = *arguments.get(place)? as u32 as i32;
+            Some(Duration::from_millis(u64::try_from(millis).ok()?))
+        }
+        Timeout::Relative(place, to_a_second) => {
+            let (seconds, parts) = read(*arguments.get(place).filter(|address| **address != 0)?)?;
+            let is_monitor = call == libc::SYS_futex && (seconds, parts) == GO_MONITOR;
+            time(seconds, parts, to_a_second).filter(|_| !is_monitor)
+        }
+        Timeout::Absolute(place, clock) => {
+            let (seconds, parts) = read(*arguments.get(place).filter(|address| **address != 0)?)?;
+            let now = Duration::from(clock_gettime(clock).ok()?);
+            Some(time(seconds, parts, NANOS)?.saturating_sub(now))
         }
     }
+}
 
-    /// Whether such a line shows a wait of an event loop.
-    pub fn is_epoll(line: &str) -> bool {
-        let call = line.split_ascii_whitespace().next().and_then(|call| call.parse().ok());
-        matches!(
-            call,
-            Some(libc::SYS_epoll_pwait | libc::SYS_epoll_pwait2 | tracer::old_calls::SYS_epoll_wait)
-        )
-    }
+/// Whether such a line shows a wait of an event loop.
+fn is_epoll(line: &str) -> bool {
+    let call = line.split_ascii_whitespace().next().and_then(|call| call.parse().ok());
+    matches!(call, Some(libc::SYS_epoll_pwait | libc::SYS_epoll_pwait2 | tracer::old_calls::SYS_epoll_wait))
+}
 
-    fn timeout(call: libc::c_long, arguments: &[u64]) -> Option<Timeout> {
-        let argument = |place: usize| arguments.get(place).copied().unwrap_or_default();
-        Some(match call {
-            libc::SYS_nanosleep => Timeout::Relative(0, NANOS),
-            libc::SYS_clock_nanosleep if argument(1) & libc::TIMER_ABSTIME as u64 == 0 => {
-                Timeout::Relative(2, NANOS)
+fn timeout(call: libc::c_long, arguments: &[u64]) -> Option<Timeout> {
+    let argument = |place: usize| arguments.get(place).copied().unwrap_or_default();
+    Some(match call {
+        libc::SYS_nanosleep => Timeout::Relative(0, NANOS),
+        libc::SYS_clock_nanosleep if argument(1) & libc::TIMER_ABSTIME as u64 == 0 => {
+            Timeout::Relative(2, NANOS)
+        }
+        libc::SYS_clock_nanosleep => Timeout::Absolute(2, ClockId::from_raw(argument(0) as i32)),
+        libc::SYS_futex => {
+            let operation = argument(1) as i32;
+            let clock = match operation & libc::FUTEX_CLOCK_REALTIME {
+                0 => ClockId::CLOCK_MONOTONIC,
+                _ => ClockId::CLOCK_REALTIME,
+            };
+            match operation & !(libc::FUTEX_PRIVATE_FLAG | libc::FUTEX_CLOCK_REALTIME) {
+                libc::FUTEX_WAIT => Timeout::Relative(3, NANOS),
+                libc::FUTEX_WAIT_BITSET => Timeout::Absolute(3, clock),
+                _ => return None,
             }
-            libc::SYS_clock_nanosleep => Timeout::Absolute(2, ClockId::from_raw(argument(0) as i32)),
-            libc::SYS_futex => {
-                let operation = argument(1) as i32;
-                let clock = match operation & libc::FUTEX_CLOCK_REALTIME {
-                    0 => ClockId::CLOCK_MONOTONIC,
-                    _ => ClockId::CLOCK_REALTIME,
-                };
-                match operation & !(libc::FUTEX_PRIVATE_FLAG | libc::FUTEX_CLOCK_REALTIME) {
-                    libc::FUTEX_WAIT => Timeout::Relative(3, NANOS),
-                    libc::FUTEX_WAIT_BITSET => Timeout::Absolute(3, clock),
-                    _ => return None,
-                }
-            }
-            libc::SYS_ppoll => Timeout::Relative(2, NANOS),
-            libc::SYS_pselect6 => Timeout::Relative(4, NANOS),
-            libc::SYS_epoll_pwait => Timeout::Millis(3),
-            libc::SYS_epoll_pwait2 => Timeout::Relative(3, NANOS),
-            libc::SYS_rt_sigtimedwait => Timeout::Relative(2, NANOS),
-            tracer::old_calls::SYS_poll => Timeout::Millis(2),
-            tracer::old_calls::SYS_epoll_wait => Timeout::Millis(3),
-            tracer::old_calls::SYS_select => Timeout::Relative(4, 1_000_000),
-            _ => return None,
-        })
-    }
+        }
+        libc::SYS_ppoll => Timeout::Relative(2, NANOS),
+        libc::SYS_pselect6 => Timeout::Relative(4, NANOS),
+        libc::SYS_epoll_pwait => Timeout::Millis(3),
+        libc::SYS_epoll_pwait2 => Timeout::Relative(3, NANOS),
+        libc::SYS_rt_sigtimedwait => Timeout::Relative(2, NANOS),
+        tracer::old_calls::SYS_poll => Timeout::Millis(2),
+        tracer::old_calls::SYS_epoll_wait => Timeout::Millis(3),
+        tracer::old_calls::SYS_select => Timeout::Relative(4, 1_000_000),
+        _ => return None,
+    })
 }
 
 #[cfg(test)]

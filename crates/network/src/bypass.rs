@@ -80,13 +80,13 @@ pub struct Bypass {
 }
 
 impl Bypass {
-    pub(super) fn new(core: &Core) -> Result<Self, NetworkError> {
-        Ok(Self {
+    pub(super) fn new(core: &Core) -> Self {
+        Self {
             addresses: AddressMap::new(core),
             sockets: Sockets::default(),
             known: HashMap::new(),
             seen: BTreeMap::new(),
-        })
+        }
     }
 
     /// All connections seen so far, one entry per pair of nodes.

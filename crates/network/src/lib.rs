@@ -529,9 +529,7 @@ impl Network {
     }
 
     /// A detector for connections that bypass the links, for systems where connections cannot be traced.
-    ///
-    /// Errors: this system does not show other processes' connections.
-    pub fn bypass(&self) -> Result<Bypass, NetworkError> {
+    pub fn bypass(&self) -> Bypass {
         Bypass::new(&self.core)
     }
 

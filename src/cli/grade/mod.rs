@@ -227,10 +227,7 @@ fn grade(
         )));
     }
     // Each run would be in a user namespace, which the test above was not.
-    if own_network
-        && nix::unistd::geteuid().is_root()
-        && !network::machine::is_privileged().map_err(broken)?
-    {
+    if own_network && crate::cli::isolation::is_powerless_root()? {
         return Err(broken(
             "nodes would be root, as root without CAP_SYS_ADMIN, such as that of a container, cannot give them other users; grade as \
              another user",

@@ -119,7 +119,7 @@ fn a_node_that_bypasses_its_link_is_reported() {
     ];
     let network = Network::start(&nodes, &Options::default()).unwrap();
     let link = network.address("A", "B", real.port()).unwrap();
-    let mut bypass = network.bypass().unwrap();
+    let mut bypass = network.bypass();
     let mut look_at = |id: &str, address: SocketAddr, expected: bool| {
         let script = format!("exec 3<>/dev/tcp/{}/{}; echo open; read line", address.ip(), address.port());
         let mut command = Command::new(crate::required::require("bash"));

@@ -25,7 +25,7 @@ pub fn watch(shared: &Arc<RunContext>, nodes: &[String]) -> Result<(), NetworkEr
     if !shared.plan.offer.has(Capability::Messages) || nodes.iter().all(is_closed) {
         return Ok(());
     }
-    let mut bypass = shared.network.bypass()?;
+    let mut bypass = shared.network.bypass();
     // Poll once here, so that the caller learns of an unsupported system.
     bypass.look(|| processes(shared, nodes))?;
     let (shared, nodes) = (Arc::clone(shared), nodes.to_vec());

@@ -102,7 +102,11 @@ pub(crate) fn perform((workload, options, folder): (&Workload, &Options, &Folder
     let (began, mut outcome): (u64, Outcome) =
         serde_json::from_str(&text.replace(&inside[1..inside.len() - 1], &outside[1..outside.len() - 1]))?;
     fs::remove_file(handover).and_then(|()| fs::remove_file(output))?;
-    if workload.layout().of_nodes().any(|spec| spec.limits.memory.is_some()) {
+    if workload
+        .layout()
+        .of_nodes()
+        .any(|spec| spec.limits.memory.or(spec.limits.disk).is_some() || spec.limits.processes.is_some())
+    {
         let what = "in simulated time the limits on memory, processes and disk are checked once a second, so they do not see a shorter peak";
         outcome.notes.push(what.to_owned());
     }

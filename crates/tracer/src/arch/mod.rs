@@ -2,7 +2,7 @@
 
 #[cfg(not(all(target_os = "linux", any(target_arch = "x86_64", target_arch = "aarch64"))))]
 compile_error!(
-    "harness needs Linux on x86-64 or aarch64; on macOS and Windows, `pip install fault-harness` runs it in a container"
+    "harness needs Linux on x86-64 or aarch64; on macOS and Windows, its wheel runs it in a container, as the page Installing of the manual says"
 );
 
 #[cfg_attr(target_arch = "x86_64", path = "x86_64.rs")]

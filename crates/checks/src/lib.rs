@@ -125,6 +125,12 @@ pub struct Violation {
     pub cause: Cause,
     /// [`Op::index`] of the operations that prove it, in time order.
     pub ops: Vec<u64>,
+    /// Those of the changes that it is about, as far as the proof does without them.
+    #[serde(skip)]
+    pub changes: Vec<u64>,
+    /// Of the end of a process: the place in its code, if its log tells. Another place is another bug.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub site: Option<String>,
     /// Faults in force during these operations: `kill B 3.0–7.0 s`.
     pub faults: Vec<String>,
     /// What it rests on, besides what all violations of such a check do.

@@ -185,13 +185,21 @@ fn check_row(run: &Run, (name, mode, result): Checked) -> CheckRow {
     let is_own = own.is_some() || checks::own::is_own(&name);
     let is_of_assertions = built_in.is_some_and(|check| check.keys_are_assertions);
     let make = if is_of_assertions { violation_row::of_assertion } else { violation_row::row };
-    let headline = |kind| match is_own {
-        true => checks::own::headline(&name, &result, kind),
-        false => result.headline(kind, &reporters),
+    let headline = |Violation { kind, site, .. }: &Violation| {
+        let of_kind = if is_own {
+            checks::own::headline(&name, &result, kind)
+        } else {
+            result.headline(kind, &reporters)
+        };
+        let is_one_of_several =
+            result.violations.iter().any(|other| other.kind == *kind && other.site != *site);
+        site.iter()
+            .filter(|_| is_one_of_several)
+            .fold(of_kind, |all, site| format!("{all}, this time in {site}"))
     };
     let row = |violation: &Violation| ViolationRow {
         timeless: built_in.is_some_and(|check| check.is_timeless(run, violation)),
-        ..make(run, violation, headline(violation.kind))
+        ..make(run, violation, headline(violation))
     };
     let violations = result.violations.iter().map(row).collect();
     CheckRow {

@@ -20,6 +20,9 @@ pub struct Finding {
     pub kind: String,
     /// What went wrong, with the kind: `The replicas disagree on 28 keys [diverged]`.
     pub title: String,
+    /// Of the end of a process: the place in its code.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub site: Option<String>,
     /// The checks that found it.
     pub checks: Vec<String>,
     /// Whether these checks let the run pass with it.
@@ -80,6 +83,7 @@ impl Finding {
         Finding {
             kind: violation.kind.clone(),
             title: violations::headline(violation),
+            site: violation.site.clone(),
             checks: vec![check.name.clone()],
             is_allowed: matches!(check.mode, CheckMode::Reported | CheckMode::ExpectedToFail),
             is_own: check.is_own(),
@@ -147,7 +151,7 @@ fn built_in(kind: &str, is_own: bool) -> Option<&'static Kind> {
 
 /// Each distinct finding of several runs once, the most basic first, with all the places where it was found.
 ///
-/// A finding repeats another if it has that one's kind, or a kind that came with that one. The example is the first in `found`
+/// A finding repeats another if it has that one's kind, or a kind that came with that one, and its site. The example is the first in `found`
 /// that has a cause, and its place comes first.
 pub fn distinct<Place>(found: Vec<(Finding, Place)>) -> Vec<(Finding, Vec<Place>)> {
     distinct_by(found, |_, _| true)
@@ -163,9 +167,9 @@ pub fn distinct_by<Place>(
     });
     let mut out: Vec<(Finding, Vec<Place>)> = Vec::new();
     for (finding, place) in found {
-        let Some((known, places)) =
-            out.iter_mut().find(|(known, _)| known.has_kind(&finding.kind) && are_alike(known, &finding))
-        else {
+        let Some((known, places)) = out.iter_mut().find(|(known, _)| {
+            known.has_kind(&finding.kind) && known.site == finding.site && are_alike(known, &finding)
+        }) else {
             out.push((finding, vec![place]));
             continue;
         };

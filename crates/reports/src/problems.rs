@@ -36,6 +36,7 @@ pub fn group(checks: &[CheckRow]) -> Vec<Problem<'_>> {
                 kind[0].0.name == check.name
                     && kind[0].1.kind == violation.kind
                     && kind[0].1.assertion == violation.assertion
+                    && kind[0].1.site == violation.site
             };
             match kinds.iter_mut().find(same) {
                 Some(kind) => kind.push((check, violation)),
@@ -102,6 +103,9 @@ fn related(left: &[Found], right: &[Found]) -> bool {
 }
 
 fn same_event((check, left): &Found, (_, right): &Found) -> bool {
+    if left.kind == right.kind && left.site != right.site {
+        return false;
+    }
     let lacking = |violation: &ViolationRow| LACKING.contains(&&*violation.kind);
     // Under the key of a topic there are many messages, and an answer with the whole log is about all of them.
     let of_messages = check.is_of_messages();
@@ -196,6 +200,7 @@ mod tests {
             headline: String::new(),
             hint: None,
             assertion: None,
+            site: None,
             kind: kind.to_owned(),
             key: (!key.is_empty()).then(|| key.to_owned()),
             nodes: vec![node.to_owned()],

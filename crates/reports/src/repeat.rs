@@ -166,7 +166,7 @@ impl RepeatSummary {
         let (total, runs) = (self.runs.len(), counted(self.runs.len(), "run"));
         let mut out = title(format!("{} · {runs}", self.workload))
             + table(
-                ["check", "failed", "undecided", "seeds"],
+                ["check", "failed", "unknown", "seeds"],
                 self.checks.iter().map(|check| row(check, total)),
             );
         let share = |what: &str, paint: Paint, some: &[&RepeatRun]| {
@@ -270,12 +270,12 @@ mod tests {
         assert_eq!((summary.verdict, summary.exit_code), (Invalid, 1));
         insta::assert_snapshot!(summary.render(&Style::PLAIN), @r"
     outage · 4 runs
-    ┌─────────────┬────────┬───────────┬─────────────┐
-    │ check       ┆ failed ┆ undecided ┆ seeds       │
-    ╞═════════════╪════════╪═══════════╪═════════════╡
-    │ convergence ┆ 2/4    ┆ 1/4       ┆ 43, 45, 44? │
-    │ lww         ┆ 1/4    ┆ 0/4       ┆ 45          │
-    └─────────────┴────────┴───────────┴─────────────┘
+    ┌─────────────┬────────┬─────────┬─────────────┐
+    │ check       ┆ failed ┆ unknown ┆ seeds       │
+    ╞═════════════╪════════╪═════════╪═════════════╡
+    │ convergence ┆ 2/4    ┆ 1/4     ┆ 43, 45, 44? │
+    │ lww         ┆ 1/4    ┆ 0/4     ┆ 45          │
+    └─────────────┴────────┴─────────┴─────────────┘
 
     invalid: 2 of 4 runs, the first with seed 43
     - convergence is violated

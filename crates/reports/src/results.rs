@@ -1,4 +1,4 @@
-//! `results.json`, schema 1. `docs/reference/results.md` documents it for users; a test ensures that both agree.
+//! `results.json`, schema 1. `results.schema.json` describes it for users; a test ensures that both agree.
 //!
 //! Fields may be added, but not renamed or removed without a new schema version. Fields added after the first
 //! release have defaults, so that older files remain readable.
@@ -23,6 +23,8 @@ use histories::history::nemesis::Evidence;
 use histories::history::{Durability, Outcome, Phase};
 use loads::Replica;
 
+/// The JSON Schema of `results.json`.
+pub const JSON_SCHEMA: &str = include_str!("results.schema.json");
 /// The schema version written and read by this build.
 pub const SCHEMA: u64 = 1;
 
@@ -288,6 +290,9 @@ pub struct ViolationRow {
     /// The message of the assertion that failed.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub assertion: Option<String>,
+    /// Of the end of a process: the place in its code, if its log tells.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub site: Option<String>,
     /// The affected nodes.
     pub nodes: Vec<String>,
     /// What was promised and what happened instead.

@@ -14,7 +14,7 @@ use super::{assertions, finding_text, isolation, power, shrunk, violations};
 use crate::cells;
 use checks::{CheckMode, Verdict, counted};
 use histories::history::Outcome;
-use histories::history::printed::{is_frame, last_panic};
+use histories::history::printed::{crashed_frame, is_frame, last_panic};
 use histories::history::spelling::quoted;
 
 /// Maximum number of problems described on a screen; the others are only named.
@@ -281,10 +281,11 @@ pub fn exits(results: &Results, log_lines: usize) -> Doc {
     Doc::from_iter(exits.iter().take(shown).map(told)) + more(exits.len().saturating_sub(shown), "such ends")
 }
 
-/// A log up to the lines that name its last panic, if a stack follows these: its end would crowd them out.
+/// A log up to the frame that has crashed, or the lines that name its last panic, if a stack follows these: its end would crowd them out.
 fn without_stack(log: &[String]) -> &[String] {
     let has_stack = |end: &usize| log[*end..].iter().any(|line| is_frame(line));
-    &log[..last_panic(log).map(|lines| lines.end).filter(has_stack).unwrap_or(log.len())]
+    let panic = || last_panic(log).map(|lines| lines.end).filter(has_stack);
+    &log[..crashed_frame(log).map(|(at, _)| at + 1).or_else(panic).unwrap_or(log.len())]
 }
 
 fn how(exit: &ExitRow) -> String {

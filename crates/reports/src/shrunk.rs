@@ -136,7 +136,7 @@ impl Runs {
 impl fmt::Display for Runs {
     fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(out, "{} of {}", self.failed, counted(self.all(), "run"))?;
-        if self.undecided > 0 { write!(out, " ({} undecided)", self.undecided) } else { Ok(()) }
+        if self.undecided > 0 { write!(out, " ({} unknown)", self.undecided) } else { Ok(()) }
     }
 }
 

@@ -29,7 +29,7 @@ pub const EXIT_CODES: [(u8, &str); 6] = [
     (EXIT_USAGE, "A flag or a workload is wrong, or a history cannot be read."),
     (
         EXIT_UNKNOWN,
-        "Inconclusive: a required check is unknown, a fault tested nothing, or the nodes served too few operations.",
+        "Unknown: a required check is unknown, a fault tested nothing, or the nodes served too few operations.",
     ),
     (
         EXIT_BROKEN,

@@ -3,7 +3,7 @@
 use serde_json::Value as Json;
 
 use crate::assertions::quoted;
-use crate::page::in_text;
+use crate::page::{disputed, in_text};
 use crate::proof::{delivered_row, held_now, proof_row};
 use crate::results::ViolationRow;
 use checks::{Run, Violation, logged};
@@ -25,6 +25,7 @@ pub fn row(run: &Run, violation: &Violation, headline: String) -> ViolationRow {
         hint: of_cause.or(run.history.declared.hints.get(violation.kind)).cloned(),
         key: violation.key.clone(),
         assertion: None,
+        site: violation.site.clone(),
         nodes: violation.nodes.clone(),
         story: violation.story.clone(),
         cause: violation.cause.to_string(),
@@ -38,6 +39,17 @@ pub fn row(run: &Run, violation: &Violation, headline: String) -> ViolationRow {
         proof: violation.ops.iter().filter_map(find).collect(),
         now: key.map(|key| held_now(run, key)).unwrap_or_default(),
     };
+    // Reads alone can prove a violation, but a reader needs to see the write and how it ended.
+    let is_change = |index: &u64| history.op(*index).is_some_and(|op| load.spec(&op.f).writes());
+    if !row.ops.is_empty() && !row.ops.iter().any(is_change) && row.diagram.is_none() {
+        let shown = || disputed(history, load, &row).iter().map(|op| op.index).collect();
+        let changes: Vec<u64> =
+            if violation.changes.is_empty() { shown() } else { violation.changes.clone() };
+        for change in changes {
+            row.ops.insert(row.ops.partition_point(|index| *index < change), change);
+        }
+        row.proof = row.ops.iter().filter_map(find).collect();
+    }
     if run.is_of_broadcasts() {
         in_words_of_broadcasts(&mut row);
     }

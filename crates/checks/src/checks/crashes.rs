@@ -10,7 +10,7 @@
 
 use super::recovery::{self, RECOVERY};
 use crate::facts::ends::{End, excuses_end, watched_since_ns};
-use crate::findings::last_words::last_words;
+use crate::findings::last_words::{last_words, site};
 use crate::findings::text::at;
 use crate::findings::{by_kind, conclusion};
 use crate::promises::duty::Duty;
@@ -73,13 +73,16 @@ fn check(run: &Run) -> CheckResult {
         match process.judge(&duty) {
             Some(Finding::Violation(kind, what)) => {
                 kinds.push(kind);
-                let is_told = |told: &Violation| told.kind == kind && told.nodes == [node];
+                let site = site(history, node, process.life());
+                let is_told =
+                    |told: &Violation| told.kind == kind && told.nodes == [node] && told.site == site;
                 if violations.len() < MAX_VIOLATIONS && !violations.iter().any(is_told) {
                     let story = format!("{node} {what}. {}", last_words(history, node, process.life()));
                     let faults = process.faults().map(Fault::describe).collect();
                     violations.push(Violation {
                         nodes: vec![node.to_owned()],
                         faults,
+                        site,
                         ..Violation::new(kind, story)
                     });
                 }

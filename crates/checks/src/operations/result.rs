@@ -131,6 +131,11 @@ pub(crate) fn in_run(plain: &Registration, proof: &PlainViolation, calls: &Calls
     let (blamed, to_ns) = gone.map_or((blamed, to_ns), |(op, gone_ns)| (vec![op], gone_ns.min(to_ns)));
     Violation {
         nodes: histories::sorted(blamed.iter().filter_map(|op| op.node.as_deref()).map(str::to_owned)),
+        changes: ops(&proof.context)
+            .iter()
+            .filter(|op| run.load.spec(&op.f).writes())
+            .map(|op| op.index)
+            .collect(),
         faults: history.faults_during(from_ns, to_ns),
         story: lost_broadcast(run, proof, &all)
             .unwrap_or_else(|| beside_nodes(&proof.story, &history.contract.nodes)),

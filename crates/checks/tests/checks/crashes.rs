@@ -313,3 +313,64 @@ fn a_forbidden_line_counts_until_the_run_is_over() {
     assert_eq!(found, ["forbidden-line C", "valid", "valid"]);
     assert_eq!(run().0.judge("forbidden-lines").verdict, Verdict::Unknown, "nobody searched");
 }
+
+fn segfault(log: &[&str]) -> String {
+    format!(r#""signal":11,"log":{}"#, json!(log))
+}
+
+#[test]
+fn a_crash_quotes_its_signal_and_the_frame_below_the_handler() {
+    for (log, told) in [
+        (
+            &[
+                "Segmentation fault",
+                "  rip 0x0",
+                "#0  0x45 in print_backtrace+9",
+                "#1  0x46 in on_signal+9",
+                "#2  0x47 in ack+9",
+                "#3  0x48 in main+9",
+            ][..],
+            "Its log has `Segmentation fault`, and a stack that was in `ack`.",
+        ),
+        (
+            &[
+                "*** SIGSEGV (@0x0) received by PID 7 ***",
+                "    @     0x7f1 (unknown)",
+                "    @     0x4a1 log::Store::Put()",
+                "    @     0x4a2 main",
+            ],
+            "received by PID 7 ***`, and a stack that was in `log::Store::Put`.",
+        ),
+        (
+            &[
+                "Redis 7.0.15 crashed by signal: 11",
+                "/lib/libc.so.6(+0x3c050)[0x7f1]",
+                "redis-server *:6379(dictFind+0x1a)[0x55]",
+                "Segmentation fault",
+            ],
+            "crashed by signal: 11`, and a stack that was in `dictFind`.",
+        ),
+        (
+            &["Segmentation fault", "./kv(+0x11a9)[0x55]", "libc.so.6(__libc_start_main+0x85)[0x7f]"],
+            "The last error in its log is `Segmentation fault`.",
+        ),
+        (&["installed a handler for SIGSEGV", "#1 in the queue"], "Its log ends with `#1 in the queue`."),
+    ] {
+        let story = paused(5500, &segfault(log)).results().checks[0].violations[0].story.clone();
+        assert!(story.ends_with(told), "{story}");
+    }
+}
+
+#[test]
+fn crashes_in_two_places_are_two_findings() {
+    let titles = |second: &str| {
+        let [first, second] = ["ack", second].map(|name| segfault(&[&format!("#0  0x45 in {name}+9")]));
+        let results = run().ends("B", 5000, &first).comes_back("B", 6000).ends("B", 9000, &second).results();
+        Vec::from_iter(reports::finding::all(&results.checks).into_iter().map(|finding| finding.title))
+    };
+    assert_eq!(titles("ack"), ["A node crashed 2 times [crashed]"]);
+    assert_eq!(
+        titles("put"),
+        ["ack", "put"].map(|name| format!("A node crashed 2 times, this time in {name} [crashed]"))
+    );
+}

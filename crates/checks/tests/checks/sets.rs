@@ -171,3 +171,14 @@ fn random_runs_are_judged_as_by_the_definition() {
     }
     assert!(verdicts.iter().all(|count| *count > 50), "{verdicts:?}");
 }
+
+#[test]
+fn the_proof_of_a_loss_shows_the_addition_that_was_never_acknowledged() {
+    let build = add(settling("disk"), 9, "info", 300);
+    let mut record = done(round(build, [Some(&[7, 8, 9]), Some(&[7, 8]), Some(&[7, 8])], 1100)).parse();
+    let run = Run::prepared(&mut record);
+    let results =
+        reports::Results::build(&run, judge([("set", CheckMode::Required)], &run), Default::default());
+    let proof = results.checks[0].violations[0].proof.iter().map(|op| format!("{} {}", op.f, op.outcome));
+    assert_eq!(Vec::from_iter(proof), ["add info", "read ok", "read ok"]);
+}

@@ -19,6 +19,7 @@ pub mod machine;
 mod members;
 pub mod model;
 mod name;
+mod native;
 pub mod nemesis;
 mod op;
 mod open;
@@ -50,3 +51,6 @@ pub use sent::SentWrites;
 
 /// The kind of load whose operations mean what its user says, whatever their names.
 pub const CUSTOM_LOAD: &str = "custom";
+
+/// The JSON Schema of a line of `history.jsonl`.
+pub const JSON_SCHEMA: &str = include_str!("history.schema.json");

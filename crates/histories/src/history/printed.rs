@@ -7,6 +7,7 @@ use serde::{Deserialize, Serialize};
 
 use super::Name;
 use super::model::Logged;
+use super::native::{handles_failure, names_signal, native_function};
 
 /// The `f` of the event that records a [`ForbiddenLine`].
 pub(super) const FORBIDDEN: &str = "forbidden";
@@ -51,16 +52,21 @@ pub enum PanicLine {
     Names,
     /// It has the message of the one that the line before names.
     Continues,
-    /// Nothing: it is a frame of a stack, or any other output.
+    /// It is the frame of a native stack in which the program was, below those that handle the failure.
+    Crashed,
+    /// Nothing: it is another frame of a stack, or any other output.
     Other,
 }
 
-/// Recognises the panics of Rust, Go, Python, Java, Node.js, C and C++ in the lines of one process.
+/// Recognises the panics of Rust, Go, Python, Java, Node.js, C and C++, and the reports of fatal signals, in the lines of one process.
 #[derive(Debug, Default)]
 pub struct PanicFinder {
     awaits_message: bool,
     /// Python names the error after the stack, and its class may have any name.
     is_in_traceback: bool,
+    /// Whether a fatal signal was named, or the frame. A shell may name the signal again afterwards.
+    has_signal: bool,
+    seeks_frame: bool,
 }
 
 impl PanicFinder {
@@ -71,6 +77,13 @@ impl PanicFinder {
         let line = line.trim_start().strip_prefix("| ").unwrap_or(&line).trim_end();
         if std::mem::take(&mut self.awaits_message) && !line.is_empty() && !is_followed_by_message(line) {
             return PanicLine::Continues;
+        }
+        if let Some(function) = native_function(line) {
+            self.seeks_frame |= line.trim_start().starts_with("#0 ") && !self.has_signal;
+            let has_crashed = self.seeks_frame && !handles_failure(function);
+            (self.seeks_frame, self.has_signal) =
+                (self.seeks_frame && !has_crashed, self.has_signal || has_crashed);
+            return if has_crashed { PanicLine::Crashed } else { PanicLine::Other };
         }
         if is_frame(line) {
             return PanicLine::Other;
@@ -84,7 +97,10 @@ impl PanicFinder {
         let is_exception = class.is_some_and(|class| self.is_in_traceback || is_error(class));
         self.is_in_traceback &= class.is_none();
         self.awaits_message = is_followed_by_message(line);
-        if is_exception || self.awaits_message || names_panic(line) {
+        let is_signal = !self.has_signal && names_signal(line);
+        self.has_signal |= is_signal;
+        if is_exception || is_signal || self.awaits_message || names_panic(line) {
+            self.seeks_frame = true;
             PanicLine::Names
         } else {
             PanicLine::Other
@@ -99,7 +115,22 @@ pub fn last_panic(log: &[String]) -> Option<Range<usize>> {
         match finder.line(line) {
             PanicLine::Names => found = Some(at..at + 1),
             PanicLine::Continues => found = found.map(|lines| lines.start..at + 1),
-            PanicLine::Other => {}
+            PanicLine::Crashed | PanicLine::Other => {}
+        }
+    }
+    found
+}
+
+/// The index of the line with the frame that has crashed after the last panic of `log`, and its function.
+pub fn crashed_frame(log: &[String]) -> Option<(usize, String)> {
+    let (mut finder, mut found) = (PanicFinder::default(), None);
+    for (at, line) in log.iter().enumerate() {
+        match finder.line(line) {
+            PanicLine::Names => found = None,
+            PanicLine::Crashed => {
+                found = native_function(&without_colours(line)).map(|name| (at, name.to_owned()))
+            }
+            PanicLine::Continues | PanicLine::Other => {}
         }
     }
     found

@@ -30,11 +30,7 @@ pub(super) fn last_delete<'h>(
 }
 
 /// The writes of the values that the proof shows or that nodes held in the end.
-pub(super) fn disputed<'h>(
-    history: &'h History,
-    load: &loads::Load,
-    violation: &ViolationRow,
-) -> Vec<&'h Op> {
+pub fn disputed<'h>(history: &'h History, load: &loads::Load, violation: &ViolationRow) -> Vec<&'h Op> {
     // A list is shown as a summary, which begins with its length.
     let single = violation.proof.iter().filter(|op| load.spec(&op.f).output != loads::Shape::List);
     let held =

@@ -4,6 +4,9 @@ use std::fs::File;
 use std::io;
 use std::ops::Range;
 use std::os::unix::fs::FileExt as _;
+use std::sync::LazyLock;
+
+use regex::Regex;
 
 use super::disputed::disputed;
 use crate::problems;
@@ -56,7 +59,25 @@ pub(super) fn of_violation(
     moments
 }
 
+/// The harness's columns of a line, and a timestamp near the start of its text, with the brackets or the key around it.
+static HEAD: LazyLock<Option<Regex>> = LazyLock::new(|| {
+    let date = r"\d{4}[-/]\d\d[-/]\d\d[T ]|\d\d[ /][A-Z][a-z]{2}[ /]\d{4}[ :]|[A-Z][a-z]{2} +\d\d? ";
+    let time = r"\d\d:\d\d:\d\d(?:[.,]\d+)?(?:Z| ?[+-]\d\d:?\d\d| UTC)?";
+    let key = r#"(?:"?\$?\w+"?[:=] ?"?|\[)?"#;
+    let own =
+        format!(r#"(?:(?P<before>.{{0,32}}?){key}(?:{date})|\[?(?:[IWEF]\d{{4}} )?){time}["\]]?[,:]? *"#);
+    Regex::new(&format!(r"^ *(?P<at>\d+\.\d+) (?:out|err)[ +] (?:{own})?")).ok()
+});
+
 impl NodeLog {
+    /// Its text for a narrow column, which two times and the name of the stream would fill.
+    pub(super) fn narrow_text(&self) -> String {
+        let narrow = |line| {
+            HEAD.as_ref().map_or(std::borrow::Cow::Borrowed(line), |head| head.replace(line, "$at $before"))
+        };
+        self.text.lines().map(|line| format!("{}\n", narrow(line).trim_start())).collect()
+    }
+
     /// Reads at most `limit` bytes of complete lines, in equal shares around each moment and at the end.
     pub(super) fn read(node: &str, file: &File, moments_ms: &[f64], limit: u64) -> io::Result<Self> {
         let length = file.metadata()?.len();
@@ -123,6 +144,24 @@ mod tests {
     use std::io::Write as _;
 
     use super::*;
+
+    #[test]
+    fn the_page_shows_a_line_without_its_own_timestamp() {
+        for (printed, shown) in [
+            ("2026-12-20T14:24:11.123Z [INFO]  core: unsealed", "[INFO]  core: unsealed"),
+            (
+                r#"{"level":"info","ts":"2026-12-20T14:24:11.123+0100","msg":"won"}"#,
+                r#"{"level":"info","msg":"won"}"#,
+            ),
+            ("17:M 20 Dec 2026 14:24:11.123 * Ready", "17:M * Ready"),
+            ("[14:24:11] elected", "elected"),
+            ("lease until 14:24:11", "lease until 14:24:11"),
+            ("  at put (node.js:7)", "  at put (node.js:7)"),
+        ] {
+            let log = NodeLog { text: format!("     3.001 err  {printed}\n"), ..NodeLog::default() };
+            assert_eq!(log.narrow_text(), format!("3.001 {shown}\n"));
+        }
+    }
 
     #[test]
     fn a_long_log_is_shown_around_each_moment_and_at_its_end() {

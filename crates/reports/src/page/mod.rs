@@ -48,6 +48,7 @@ use super::{figures, isolation, sections};
 use html::{drawn_of, escape, figure, rows, shown};
 
 pub(crate) use diagram::in_text;
+pub(crate) use disputed::disputed;
 pub use imported::{Findings, Imported};
 pub use logs::NodeLog;
 pub use messages::{Message, Messages};

@@ -245,7 +245,7 @@ fn logs(logs: &[NodeLog]) -> String {
         return String::new();
     }
     let mut out = String::from(
-        "<div id=\"logs\"><h3>Node logs</h3>\n<p class=\"faint\">What each node printed, with the second it was received. Of a long log, the lines around the violations and the last ones \
+        "<div id=\"logs\"><h3>Node logs</h3>\n<p class=\"faint\">What each node printed, with the second it was received in place of its own timestamp. Of a long log, the lines around the violations and the last ones \
          are here. <span class=\"scripted\" hidden>Choose an \
          operation, and every log scrolls to that moment; click a line, and the timeline does.</span></p>\n<div class=\"logs\">\n",
     );
@@ -258,7 +258,8 @@ fn logs(logs: &[NodeLog]) -> String {
             ),
         };
         // Some browsers break lines at these characters, so make them visible.
-        let text = shown(&log.text).replace('\u{2028}', "\\u{2028}").replace('\u{2029}', "\\u{2029}");
+        let text =
+            shown(&log.narrow_text()).replace('\u{2028}', "\\u{2028}").replace('\u{2029}', "\\u{2029}");
         let _ = writeln!(
             out,
             "<figure class=\"log\"><figcaption>nodes/{0}.log{cut}</figcaption>\

@@ -38,6 +38,8 @@ fn outcomes(xml: &str) -> String {
 fn own_write_missed(op: u64) -> Violation {
     Violation {
         premises: Vec::new(),
+        changes: Vec::new(),
+        site: None,
         kind: "missed-own-write",
         key: Some("k3".into()),
         nodes: vec!["C".into()],

@@ -196,7 +196,9 @@ fn because(text: &str) -> Cause {
 
 fn diverged() -> Violation {
     Violation {
- premises: Vec::new(),
+        premises: Vec::new(),
+        changes: Vec::new(),
+        site: None,
         kind: "diverged",
         key: Some("k3".into()),
         nodes: vec!["B".into()],
@@ -210,6 +212,8 @@ fn diverged() -> Violation {
 fn diverged_runs() -> Results {
     let lost = |number: i64| Violation {
         premises: Vec::new(),
+        changes: Vec::new(),
+        site: None,
         kind: "lost-update",
         key: None,
         nodes: Vec::new(),
@@ -311,7 +315,7 @@ fn a_file_of_the_first_release_is_readable() {
     assert!(error.contains("results.json:2:14: not a results.json of this harness"), "{error}");
 }
 
-/// `docs/reference/results.md` must list all fields.
+/// The schema must list all fields.
 #[test]
 fn every_field_is_documented() {
     fn names(json: &Json, free: &[&str], out: &mut std::collections::BTreeSet<String>) {
@@ -350,12 +354,10 @@ fn every_field_is_documented() {
     let mut fields = std::collections::BTreeSet::new();
     let json = serde_json::to_value(&results).unwrap();
     names(&json, &["evidence", "stats", "version", "value"], &mut fields);
-    let page =
-        std::fs::read_to_string(concat!(env!("CARGO_MANIFEST_DIR"), "/../../docs/reference/results.md"))
-            .unwrap();
-    let missing: Vec<&String> = fields.iter().filter(|name| !page.contains(&format!("`{name}`"))).collect();
+    let page = crate::results::JSON_SCHEMA;
+    let missing: Vec<&String> = fields.iter().filter(|name| !page.contains(&format!("\"{name}\""))).collect();
     assert!(fields.len() > 50, "{fields:?}");
-    assert!(missing.is_empty(), "docs/reference/results.md says nothing of {missing:?}");
+    assert!(missing.is_empty(), "results.schema.json says nothing of {missing:?}");
 }
 
 #[test]

@@ -273,7 +273,7 @@ fn long_logs_are_shown_around_the_write_that_the_final_reads_disagree_on() {
         violation.proof.retain(|op| op.f == "snapshot");
     }
     let html = page::render(&results, &RunFiles::read(folder.path(), &results, Some(&record)));
-    assert!(html.contains(" 4.120 out") && html.contains("29.999 out") && !html.contains("20.000 out"));
+    assert!(html.contains("\n4.120 ") && html.contains("\n29.999 ") && !html.contains("\n20.000 "));
     assert!(html.contains("\"focus_us\":4120000.0"));
 }
 

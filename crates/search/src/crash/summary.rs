@@ -203,14 +203,13 @@ impl Summary {
         }
         out += self.covered() + field("not tried", paragraphs(&self.left_out));
         if let Some((why, folder)) = &self.doubt {
-            out +=
-                field("undecided", paragraph(why) + line(format!("its files are in {}", folder.display())));
+            out += field("unknown", paragraph(why) + line(format!("its files are in {}", folder.display())));
         }
         let conclusion = match self.exit_code() {
             EXIT_INVALID => &checks::counted(self.findings.len(), "finding"),
             EXIT_VALID if self.is_complete() => "nothing found; all states were tried",
             EXIT_VALID => "nothing found; the same command tries the other states",
-            EXIT_UNKNOWN => &format!("undecided, as {}", self.doubt().unwrap_or_default()),
+            EXIT_UNKNOWN => &format!("unknown, as {}", self.doubt().unwrap_or_default()),
             _ => "ended early with nothing found",
         };
         out + gap() + line(format!("{}: {conclusion}", self.workload))
@@ -243,7 +242,7 @@ impl Summary {
             (self.passed, "passed"),
             (self.same, "equal to another"),
             (self.failed, "failed"),
-            (self.undecided, "undecided"),
+            (self.undecided, "unknown"),
         ];
         let counts: Vec<String> = counts
             .iter()

@@ -7,7 +7,7 @@ use regex::Regex;
 
 use crate::kind::ViolationKind;
 use histories::history::History;
-use histories::history::printed::{is_frame, last_panic};
+use histories::history::printed::{crashed_frame, is_frame, last_panic};
 use reports::results::Results;
 
 /// How many of the last lines of a log may have the error, and how many letters of it count.
@@ -80,6 +80,8 @@ pub fn gist(log: &[String]) -> String {
     let masked = VARYING.replace_all(&text, "*");
     let mut words: Vec<&str> = masked.split_whitespace().collect();
     words.dedup();
+    let frame = crashed_frame(log);
+    words.extend(frame.iter().flat_map(|(_, function)| ["in", function]));
     words.join(" ").chars().take(LETTERS).collect()
 }
 

@@ -224,7 +224,7 @@ impl Summary {
         let Tried { why, checks, faults, moments, assertions, took_ms, .. } = &self.tried;
         let mut runs =
             format!("{} in {} s: {valid} valid, {invalid} invalid", self.tried.runs(), took_ms / 1000);
-        for (count, word) in [(undecided, "undecided"), (broken, "not carried out")] {
+        for (count, word) in [(undecided, "unknown"), (broken, "not carried out")] {
             runs.extend((count > 0).then(|| format!(", {count} {word}")));
         }
         let last = why.iter().map(|why| format!("the last without a verdict: {why}"));
@@ -275,9 +275,9 @@ impl Summary {
             }
             EXIT_VALID => "nothing found; the same command searches on",
             EXIT_UNKNOWN if valid + invalid > undecided + broken && self.open().next().is_some() => {
-                "undecided, as not every kind of fault was tested"
+                "unknown, as not every kind of fault was tested"
             }
-            EXIT_UNKNOWN => "undecided, as too few runs with faults came to a verdict",
+            EXIT_UNKNOWN => "unknown, as too few runs with faults came to a verdict",
             _ => "ended early with nothing found; the same command searches on",
         };
         sentence.to_owned()

@@ -140,7 +140,7 @@ fn judge(calls: &Calls, options: &CheckOptions, forbids_stale: bool) -> Result<P
         let elements = Elements::of(calls, order)?;
         elements.report(calls, order, key, &mut totals, &mut violations);
         if forbids_stale {
-            elements.report_stale(calls, key, &mut violations);
+            elements.report_stale(calls, order, key, &mut violations);
         }
         Ok(())
     })?;
@@ -374,7 +374,7 @@ impl Elements {
     }
 
     /// Reports the elements that some read lacks although they are not lost.
-    fn report_stale(&self, calls: &Calls, key: &Value, violations: &mut Violations) {
+    fn report_stale(&self, calls: &Calls, order: &[u32], key: &Value, violations: &mut Violations) {
         let call = |index: u32| &calls.calls[index as usize];
         let late = self.all.entries.iter().filter_map(|(value, element)| match self.status(calls, element) {
             Status::Stale(read) => Some((value, element, read)),
@@ -395,7 +395,9 @@ impl Elements {
                 call(next).process
             );
             let mut proof = proof(calls, kind, key, vec![by, read], story);
-            proof.context = vec![next];
+            proof.context = additions(calls, order, value, |call| call.invoke == element.asked);
+            proof.context.retain(|call| *call != by);
+            proof.context.push(next);
             violations.add(all.len() as u64, proof);
         }
     }

@@ -3,7 +3,7 @@
 use super::json::{Cursor, Parsed, Token, simple};
 use super::wrapper::is_list_of_events;
 
-/// The members of an event that some reader uses. `docs/reference/history-format.md` describes them.
+/// The members of an event that some reader uses. `history.schema.json` describes them.
 #[derive(Default)]
 pub struct Line<'a> {
     pub index: Token<'a>,

@@ -9,6 +9,7 @@ use reqwest::{Method, StatusCode};
 use serde_json::{Value as Json, json};
 
 use super::EXIT_USAGE;
+use clients::client::steps::{is_unsupported, succeeds};
 use nodes::http::{Client, HttpError, Url, escape};
 use reports::ci_log::{Escape, defuse};
 use reports::style::clean;
@@ -112,9 +113,9 @@ pub fn main(args: ClientArgs) -> u8 {
             tokio::time::timeout(args.timeout, answer).await.unwrap_or(Err(HttpError::TimedOut))
         });
         // Do not retry unsupported requests, or ones that may have been executed.
-        let is_refused = answer.as_ref().is_ok_and(|(status, body)| {
-            !matches!(status.as_u16(), 404 | 405 | 501) && !succeeds(*status, body)
-        });
+        let is_refused = answer
+            .as_ref()
+            .is_ok_and(|(status, body)| !is_unsupported(status.as_u16()) && !succeeds(status.as_u16(), body));
         if !is_refused || args.retry.is_none_or(|retry| began.elapsed() >= retry) {
             break answer;
         }
@@ -130,7 +131,7 @@ pub fn main(args: ClientArgs) -> u8 {
             };
             // An error means that the reader has closed the pipe (`| head`).
             let _ = writeln!(io::stdout(), "{text}");
-            if succeeds(status, &body) {
+            if succeeds(status.as_u16(), &body) {
                 return 0;
             }
             eprintln!("harness client: {} answered {status}", args.node.as_str());
@@ -145,14 +146,6 @@ pub fn main(args: ClientArgs) -> u8 {
             1
         }
     }
-}
-
-/// Whether a request was carried out. Some nodes report failures with status 200.
-fn succeeds(status: StatusCode, body: &[u8]) -> bool {
-    let json: Json = serde_json::from_slice(body).unwrap_or_default();
-    let is_false = |field| json.get(field) == Some(&Json::Bool(false));
-    let has_error = json.get("error").and_then(Json::as_str).is_some_and(|error| !error.is_empty());
-    status.is_success() && !is_false("ok") && !is_false("success") && !has_error
 }
 
 async fn send(

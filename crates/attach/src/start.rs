@@ -187,7 +187,7 @@ fn bring_up(workload: &Workload, system: &Running, options: &Options) -> Result<
         std::thread::sleep(if unknown.is_empty() { Duration::ZERO } else { POLL_INTERVAL });
     }
     shared.backend.obstacle().map_or(Ok(()), |why| Err(Obstacle::new(why)))?;
-    setup_steps::carry_out(options, system).map_err(|error| match error {
+    setup_steps::carry_out(options, system, 0..shared.plan.setup.len()).map_err(|error| match error {
         SetupError::Folder(error) => Obstacle::new(error.to_string()),
         SetupError::System(failure) => Obstacle { log: failure.log, ..Obstacle::new(failure.what) },
     })

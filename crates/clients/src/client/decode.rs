@@ -3,48 +3,32 @@
 //! A value with a mistake is reported and left out, so that the others are checked too. What is missing is reported only
 //! if there is no other mistake, which may be the reason.
 
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::sync::{Arc, OnceLock};
 
 use super::answer::format::AnswerFormat;
 use super::answer::place::{Place, Pointer};
+use super::answer::rule::Rule;
 use super::answer::{Purpose, ValueKind};
 use super::grpc::MESSAGE;
 use super::lines::{LineCleaner, LineFormat};
 use super::protocol::{BUILT_IN, Operation, PROBES, Protocol, Transport};
-use super::template::{Encoding, Template, suggest};
+use super::template::{Encoding, Template, Variables, suggest};
 use config::{Entry, Field, Origin, Problems, Section, Sink, Source, Table, list, nearest};
 use loads::custom::{self, CUSTOM, Declaration};
 use loads::{Load, OpSpec, Shape};
 
 mod answer;
 mod grpc;
+mod schema;
 mod values;
 
+pub(super) use answer::place;
 use answer::{METADATA_KEYS, answer_format, has_place};
+use schema::KEYS;
+pub use schema::schema;
 use values::{checked, fail, message_pattern, regex, sample};
 
-/// The keys of a protocol file, besides its operations.
-const KEYS: [&str; 18] = [
-    "name",
-    "about",
-    "kind",
-    "transport",
-    "value",
-    "keep-alive",
-    "tls",
-    "line-end",
-    "request-end",
-    "find-versions",
-    "leader-word",
-    "first-token",
-    "prompt",
-    "deliver",
-    "removed",
-    "proto",
-    "proto-text",
-    "import-paths",
-];
 /// The keys that only some transports have.
 const FOR_SOME_TRANSPORTS: [(&str, &[&str]); 8] = [
     ("tls", &["http", "grpc"]),
@@ -61,16 +45,15 @@ const OWN_HEADERS: [&str; 4] = ["host", "content-length", "transfer-encoding", "
 
 /// The keys of an operation's table.
 fn operation_keys(purpose: Purpose, transport: Transport) -> Vec<&'static str> {
-    let has_body = !transport.has_lines();
     let request: &[&str] = match transport {
         Transport::Http => &["method", "path", "headers", "body"],
         Transport::Grpc => &["method", "headers", "body"],
         Transport::Line | Transport::Stdio => &["line", "end"],
     };
     let answer: &[&str] = match purpose {
-        Purpose::Ready => return request.to_vec(),
+        Purpose::Ready => return [request, &["answer", "error"]].concat(),
         Purpose::Read | Purpose::Snapshot => &["answer", "entries", "key", "value", "ts", "origin", "error"],
-        Purpose::History if has_body => &[
+        Purpose::History => &[
             "answer",
             "entries",
             "entry",
@@ -83,12 +66,10 @@ fn operation_keys(purpose: Purpose, transport: Transport) -> Vec<&'static str> {
             "committed",
             "last-committed",
         ],
-        Purpose::History => &["answer", "error", "entry", "newest-first"],
-        Purpose::List if has_body => &["answer", "entries", "entry", "value", "error"],
-        Purpose::List => &["answer", "error", "entry"],
+        Purpose::List => &["answer", "entries", "entry", "value", "error"],
         Purpose::Map => &["answer", "entries", "entry", "key", "value", "error"],
         Purpose::Obtain | Purpose::Transact => &["answer", "value", "error"],
-        Purpose::Send | Purpose::Status if has_body => &["answer", "error"],
+        Purpose::Send | Purpose::Status if !transport.has_lines() => &["answer", "error"],
         _ => &["answer", "ts", "origin", "error"],
     };
     [request, answer, &METADATA_KEYS].concat()
@@ -101,8 +82,22 @@ impl Protocol {
     /// # Errors
     /// When there is no such protocol, or the file cannot be read or has mistakes.
     pub fn load(name_or_path: &str, base_dir: &Path) -> Result<Arc<Self>, Problems> {
+        Self::load_with(name_or_path, base_dir, Variables::new())
+    }
+
+    /// Like [`Protocol::load`], for a workload with these variables.
+    ///
+    /// # Errors
+    /// The same.
+    pub fn load_with(
+        name_or_path: &str,
+        base_dir: &Path,
+        variables: Variables,
+    ) -> Result<Arc<Self>, Problems> {
         if let Some((name, text)) = BUILT_IN.iter().find(|(name, _)| *name == name_or_path) {
-            return Self::parse(text, &PathBuf::from(format!("{name}.toml")), name).map(Arc::new);
+            let file = format!("{name}.toml");
+            return protocol(config::parse(&file, (*text).to_owned())?, Path::new(&file), name, variables)
+                .map(Arc::new);
         }
         if !Self::is_path(name_or_path) {
             let names: Vec<&str> = BUILT_IN.iter().map(|(name, _)| *name).collect();
@@ -114,7 +109,7 @@ impl Protocol {
         }
         let path = base_dir.join(name_or_path);
         let name = path.file_stem().unwrap_or_default().to_string_lossy();
-        protocol(config::read_as(&path, "protocol")?, &path, &name).map(Arc::new)
+        protocol(config::read_as(&path, "protocol")?, &path, &name, variables).map(Arc::new)
     }
 
     /// Parses a protocol file's `text`; `path` is for errors and relative paths, `name` is used unless the file has a `name`.
@@ -122,7 +117,7 @@ impl Protocol {
     /// # Errors
     /// Every mistake, with its line and column.
     pub fn parse(text: &str, path: &Path, name: &str) -> Result<Self, Problems> {
-        protocol(config::parse(&path.display().to_string(), text.to_owned())?, path, name)
+        protocol(config::parse(&path.display().to_string(), text.to_owned())?, path, name, Variables::new())
     }
 }
 
@@ -135,14 +130,27 @@ fn operations(kind: Option<&'static Load>) -> Vec<(&'static str, Purpose, Option
 }
 
 /// Decodes a file; `name` is used unless it has a `name`.
-fn protocol((source, root): (Source, Table), path: &Path, name: &str) -> Result<Protocol, Problems> {
+fn protocol(
+    (source, root): (Source, Table),
+    path: &Path,
+    name: &str,
+    mut variables: Variables,
+) -> Result<Protocol, Problems> {
+    // The names that the file gives a meaning itself keep it.
+    let gives_token =
+        |entry: &Entry| root.table(&entry.key).is_some_and(|table| table.get("token").is_some());
+    let has_token = root.get("first-token").is_some() || root.entries.iter().any(gives_token);
+    variables.retain(|name, _| !(name == "key" || name == "value" || name == "token" && has_token));
     let sink = Sink::new(&source);
     let start = Origin::file(0..0);
     // The tables cannot be checked without the kind.
     let protocol = kind(&root, &sink).and_then(|kind| {
-        let keys: Vec<&str> =
-            KEYS.into_iter().chain(operations(kind).iter().map(|(name, ..)| *name)).collect();
-        decode(&Section::open("", &root, &start, &keys, &sink), path, name, kind)
+        let keys: Vec<&str> = KEYS
+            .iter()
+            .map(|(name, ..)| *name)
+            .chain(operations(kind).iter().map(|(name, ..)| *name))
+            .collect();
+        decode(&Section::open("", &root, &start, &keys, &sink), path, name, kind, variables)
     });
     sink.finish(protocol)
 }
@@ -177,7 +185,7 @@ fn kind<'a>(root: &'a Table, sink: &'a Sink<'a>) -> Option<Option<&'static Load>
 fn custom_kind(root: &Table, field: &Field<'_>) -> Option<&'static Load> {
     let mut declared = Declaration::default();
     for Entry { key, key_at, .. } in root.entries.iter().filter(|entry| root.table(&entry.key).is_some()) {
-        let refusal = match KEYS.contains(&key.as_str()) {
+        let refusal = match KEYS.iter().any(|(name, ..)| name == key) {
             true => Some((format!("`{key}` is a key of protocol files"), "expected another name".to_owned())),
             false => custom::Operation::refusal(key),
         };
@@ -196,7 +204,13 @@ fn custom_kind(root: &Table, field: &Field<'_>) -> Option<&'static Load> {
     })
 }
 
-fn decode(top: &Section<'_>, path: &Path, name: &str, kind: Option<&'static Load>) -> Option<Protocol> {
+fn decode(
+    top: &Section<'_>,
+    path: &Path,
+    name: &str,
+    kind: Option<&'static Load>,
+    variables: Variables,
+) -> Option<Protocol> {
     let text = |key| top.field(key)?.text();
     let truth = |key| top.field(key)?.truth();
     let pattern = |key| regex(&top.field(key)?);
@@ -231,6 +245,7 @@ fn decode(top: &Section<'_>, path: &Path, name: &str, kind: Option<&'static Load
         request_end: text("request-end").unwrap_or("\n").to_owned(),
         first_token: text("first-token").unwrap_or_default().to_owned(),
         operations: Vec::new(),
+        variables,
     };
     // Other keys cannot be checked without the transport.
     let transport = transport?;
@@ -316,7 +331,7 @@ pub(super) fn default_ready() -> Operation {
         headers: Vec::new(),
         body: None,
         line_format: None,
-        answer_format: AnswerFormat::default(),
+        answer_format: AnswerFormat { rules: vec![Rule::ANY_IS_OK], ..AnswerFormat::default() },
     }
 }
 
@@ -328,14 +343,14 @@ fn operation(
     let transport = protocol.transport;
     let is_grpc = transport == Transport::Grpc;
     let input = spec.map_or(Shape::Nothing, |op| op.input);
-    let before = field.sink.count();
+    let (before, known) = (field.sink.count(), (input, &protocol.variables));
     let table = field.section(&format!("[{name}]"), &operation_keys(purpose, transport))?;
     let is_form = table.field("body").and_then(|field| field.text()).is_some_and(is_form);
     let encoding = if is_form { Encoding::Url } else { Encoding::Json };
-    let body = table.field("body").and_then(|field| template(&field, encoding, input));
+    let body = table.field("body").and_then(|field| template(&field, encoding, known));
     let headers = table.field("headers").and_then(|field| field.entries("a table")).unwrap_or_default();
     let mut headers: Vec<_> =
-        headers.iter().filter_map(|(entry, value)| header(entry, value, input)).collect();
+        headers.iter().filter_map(|(entry, value)| header(entry, value, known)).collect();
     let content_type = match &body {
         _ if is_form => Some("application/x-www-form-urlencoded"),
         Some(body) if is_json(body, input) => Some("application/json"),
@@ -359,11 +374,11 @@ fn operation(
         purpose,
         method: method.to_owned(),
         rpc: OnceLock::new(),
-        path: table.field("path").and_then(|field| path(&field, input)).unwrap_or_default(),
+        path: table.field("path").and_then(|field| path(&field, known)).unwrap_or_default(),
         headers,
         body,
         line_format: transport.has_lines().then(|| LineFormat {
-            line: table.field("line").and_then(|field| line(&field, spec)).unwrap_or_default(),
+            line: table.field("line").and_then(|field| line(&field, spec, known)).unwrap_or_default(),
             end: table.field("end").and_then(|field| regex(&field)),
         }),
         answer_format: answer_format(&table, name, purpose, spec, is_grpc),
@@ -424,14 +439,15 @@ fn report_missing(table: &Section<'_>, operation: &Operation, protocol: &Protoco
             "where in the answer the object or list is; `entries = \"\"` if it is nothing else",
         )],
         Purpose::Status if has_body => &[("role", "where in the answer it is")],
-        Purpose::History | Purpose::List if !has_body => {
-            &[("entry", "what a line that shows an entry looks like")]
-        }
         Purpose::History | Purpose::List if table.field("entry").is_some() => &[],
+        Purpose::History | Purpose::List if !has_body && !has_place(table, "entries") => &[(
+            "entry",
+            "what a line that shows an entry looks like; if the answer is JSON, `entries` says where the list is",
+        )],
         Purpose::List => {
             &[("entries", "where in the answer the list is; `entries = \"\"` if it is nothing else")]
         }
-        Purpose::History | Purpose::Snapshot if has_body => &[
+        Purpose::History | Purpose::Snapshot if has_body || purpose == Purpose::History => &[
             ("entries", "where in the answer it is"),
             ("value", "where in the answer it is; `value = \"\"` if an entry is nothing else"),
         ],
@@ -443,8 +459,18 @@ fn report_missing(table: &Section<'_>, operation: &Operation, protocol: &Protoco
     Some(())
 }
 
-fn template(field: &Field<'_>, encoding: Encoding, input: Shape) -> Option<Template> {
-    checked(field, Template::compile(field.text()?, encoding, input))
+/// What a template may contain: an input of this shape, and these variables.
+type Known<'a> = (Shape, &'a Variables);
+
+fn template(field: &Field<'_>, encoding: Encoding, (input, variables): Known<'_>) -> Option<Template> {
+    checked(field, Template::compile(field.text()?, encoding, input, variables))
+}
+
+/// A template that is a part of one line of HTTP.
+fn in_one_line(field: &Field<'_>, encoding: Encoding, known: Known<'_>, mistake: &str) -> Option<Template> {
+    let template = template(field, encoding, known)?;
+    let has_control = String::from_utf8_lossy(&sample(&template, known.0)).contains(char::is_control);
+    if has_control { fail(field, mistake) } else { Some(template) }
 }
 
 fn method<'a>(field: &Field<'a>) -> Option<&'a str> {
@@ -455,23 +481,23 @@ fn method<'a>(field: &Field<'a>) -> Option<&'a str> {
     Some(text)
 }
 
-fn path(field: &Field<'_>, input: Shape) -> Option<Template> {
-    let text = field.text()?;
-    if !text.starts_with('/') || text.contains(char::is_control) {
-        return fail(field, "a path starts with `/`, for instance \"/get?key={{ key }}\"");
+fn path(field: &Field<'_>, known: Known<'_>) -> Option<Template> {
+    let mistake = "a path starts with `/`, for instance \"/get?key={{ key }}\"";
+    if !field.text()?.starts_with('/') {
+        return fail(field, mistake);
     }
-    template(field, Encoding::Url, input)
+    in_one_line(field, Encoding::Url, known, mistake)
 }
 
-fn line(field: &Field<'_>, spec: Option<&OpSpec>) -> Option<Template> {
+fn line(field: &Field<'_>, spec: Option<&OpSpec>, known: Known<'_>) -> Option<Template> {
     // A chat may have a menu that waits for an empty line.
     if spec.is_none_or(|op| op.is_answered) && field.text()?.ends_with(['\n', '\r']) {
         return fail(field, "the line end is added to a request");
     }
-    template(field, Encoding::Raw, spec.map_or(Shape::Nothing, |op| op.input))
+    template(field, Encoding::Raw, known)
 }
 
-fn header(entry: &Entry, value: &Field<'_>, input: Shape) -> Option<(String, Template)> {
+fn header(entry: &Entry, value: &Field<'_>, known: Known<'_>) -> Option<(String, Template)> {
     let name = entry.key.as_str();
     let wrong = |message: String| {
         value.sink.fail(&entry.key_at, message, "", None);
@@ -484,10 +510,7 @@ fn header(entry: &Entry, value: &Field<'_>, input: Shape) -> Option<(String, Tem
     if OWN_HEADERS.contains(&name.to_ascii_lowercase().as_str()) {
         return wrong(format!("`{name}` is set by the client itself"));
     }
-    if value.text()?.contains(char::is_control) {
-        return fail(value, "a header's value is one line of text");
-    }
-    Some((name.to_owned(), template(value, Encoding::Raw, input)?))
+    Some((name.to_owned(), in_one_line(value, Encoding::Raw, known, "a header's value is one line of text")?))
 }
 
 /// Whether a body is that of a form: `key={{ key }}&value={{ value }}`.

@@ -133,7 +133,9 @@ impl Address {
         }
     }
 
-    async fn connect(&self) -> io::Result<TcpStream> {
+    /// # Errors
+    /// No candidate takes a connection.
+    pub async fn connect(&self) -> io::Result<TcpStream> {
         if let Some(name) = self.name() {
             let mut opened = Err(io::ErrorKind::AddrNotAvailable.into());
             for address in tokio::net::lookup_host(name).await? {

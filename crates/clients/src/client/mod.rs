@@ -35,6 +35,7 @@ pub mod protocol;
 mod request;
 mod sampler;
 mod socket;
+pub mod steps;
 mod template;
 mod timer;
 #[cfg(feature = "https")]
@@ -45,8 +46,10 @@ mod wire;
 pub use answer::{Answer, Purpose, ValueKind};
 pub use connect::{NodeRoute, connect};
 pub use console::Console;
+pub use decode::schema;
 pub use http::Address;
 pub use interface::{Client, Exchange, SubscriberLine};
 pub use performing::{MAX_ANSWER_BYTES, MAX_SNAPSHOT_BYTES};
 pub use protocol::{Protocol, Transport};
 pub use request::Request;
+pub use template::Variables;

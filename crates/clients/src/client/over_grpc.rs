@@ -81,16 +81,16 @@ impl Client for GrpcClient {
         self.timeout
     }
 
-    /// Any status will do. Reflection is done now, so that a node without it ends the run before the load.
+    /// Without `[ready]` any status will do. Reflection is done now, so that a node without it ends the run before the load.
     fn ready(&mut self) -> BoxFuture<'_, Result<(), String>> {
         Box::pin(async move {
+            if self.protocol.has(READY.f) {
+                self.invoke(&READY, self.timeout, None).await.readiness()?;
+            }
             let (protocol, channel, mut sent) = (&*self.protocol, &mut self.channel, false);
             let probe = async {
-                match protocol.operation(READY.f) {
-                    Some(ready) => {
-                        drop(Call::new(protocol, ready, &READY).perform(channel, &mut sent).await?)
-                    }
-                    None => drop(channel.call((HEALTH, &[]), &[], MAX_ANSWER_BYTES, &mut sent).await?),
+                if !protocol.has(READY.f) {
+                    drop(channel.call((HEALTH, &[]), &[], MAX_ANSWER_BYTES, &mut sent).await?);
                 }
                 let Some(first) = protocol.operations.first() else { return Ok(()) };
                 Call::new(protocol, first, &READY).method(channel).await.map(drop)

@@ -7,9 +7,9 @@ use futures_util::future::BoxFuture;
 
 use super::answer::Answer;
 use super::answer::status::Status;
-use super::http::{Address, Http, Reply, RequestError};
+use super::http::{Address, Http, Reply};
 use super::interface::{Client, Exchange};
-use super::performing::{MAX_SNAPSHOT_BYTES, READY};
+use super::performing::READY;
 use super::protocol::Protocol;
 use super::request::Request;
 use histories::history::Outcome;
@@ -65,14 +65,8 @@ impl Client for HttpClient {
         self.timeout
     }
 
-    /// Any answer will do.
     fn ready(&mut self) -> BoxFuture<'_, Result<(), String>> {
-        Box::pin(async move {
-            let Some(operation) = self.protocol.operation(READY.f) else { return Ok(()) };
-            self.http.prepare(operation, &READY);
-            let answered = self.http.exchange(self.timeout, MAX_SNAPSHOT_BYTES).await;
-            answered.map(drop).map_err(RequestError::into_reason)
-        })
+        Box::pin(async move { self.invoke(&READY, self.timeout, None).await.readiness() })
     }
 
     fn disconnect(&mut self) {

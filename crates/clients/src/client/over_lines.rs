@@ -130,13 +130,12 @@ impl Client for LineClient {
         self.timeout
     }
 
-    /// Any line will do.
     fn ready(&mut self) -> BoxFuture<'_, Result<(), String>> {
         Box::pin(async move {
-            let protocol = Arc::clone(&self.protocol);
-            let Some(operation) = protocol.operation(READY.f) else { return Ok(()) };
-            let answered = self.send(operation, &READY, self.timeout, None).await;
-            answered.map(drop).map_err(RequestError::into_reason)
+            if !self.protocol.has(READY.f) {
+                return Ok(());
+            }
+            self.invoke(&READY, self.timeout, None).await.readiness()
         })
     }
 

@@ -30,7 +30,9 @@ impl Operation {
     pub(super) fn limit_bytes(&self) -> usize {
         match self.purpose {
             // Many nodes return their status and their whole state in one answer.
-            Purpose::Snapshot | Purpose::Status | Purpose::History | Purpose::List => MAX_SNAPSHOT_BYTES,
+            Purpose::Snapshot | Purpose::Status | Purpose::Ready | Purpose::History | Purpose::List => {
+                MAX_SNAPSHOT_BYTES
+            }
             _ if !self.answer_format.entries.is_empty() => MAX_SNAPSHOT_BYTES,
             _ => MAX_ANSWER_BYTES,
         }
@@ -74,6 +76,19 @@ impl Operation {
             answer.outcome = Outcome::Fail;
         }
         answer
+    }
+}
+
+impl Answer {
+    /// Whether this answer to [`READY`] says so, or else why not.
+    pub(super) fn readiness(self) -> Result<(), String> {
+        match self.outcome {
+            Outcome::Ok => Ok(()),
+            _ if self.answered => {
+                Err(format!("it answers `[ready]` with {}", self.error.unwrap_or_default()))
+            }
+            _ => Err(self.error.unwrap_or_default()),
+        }
     }
 }
 

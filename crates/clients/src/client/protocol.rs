@@ -24,7 +24,7 @@ use super::answer::format::AnswerFormat;
 use super::answer::{Purpose, ValueKind};
 use super::grpc::{Method, Schema};
 use super::lines::{LineCleaner, LineFormat, MessagePattern, ParsedMessage};
-use super::template::Template;
+use super::template::{Template, Variables};
 use config::built_in;
 use histories::history::Entry;
 use loads::{Load, OpSpec, register};
@@ -99,6 +99,8 @@ pub struct Protocol {
     /// The token of requests until an answer has one.
     pub(super) first_token: String,
     pub(super) operations: Vec<Operation>,
+    /// Those that its templates may use.
+    pub(super) variables: Variables,
 }
 
 /// One operation: the request, and how to interpret the answer.
@@ -150,6 +152,11 @@ impl Protocol {
     pub fn summary(&self) -> String {
         let operations: Vec<&str> = self.operations.iter().map(|operation| operation.name).collect();
         format!("protocol {} over {}: {}", self.name, self.transport, operations.join(", "))
+    }
+
+    /// Gives a variable that had no value its value, in all requests from now on.
+    pub fn set_variable(&self, name: &str, value: &str) {
+        self.variables.get(name).into_iter().for_each(|text| _ = text.set(value.to_owned()));
     }
 
     /// The protocol's name.

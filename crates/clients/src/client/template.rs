@@ -1,6 +1,10 @@
-//! Request templates: text with `{{ key }}`, `{{ value }}` and `{{ token }}`, and `{{ value.NAME }}` for a member of the value.
+//! Request templates: text with `{{ key }}`, `{{ value }}` and `{{ token }}`, `{{ value.NAME }}` for a member of the value, and the
+//! variables of the workload.
 //!
 //! One is rendered for every operation, so it is compiled to a list of segments; a template engine would be slower.
+
+use std::collections::BTreeMap;
+use std::sync::{Arc, OnceLock};
 
 use base64::prelude::{BASE64_STANDARD, Engine as _};
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, percent_encode};
@@ -10,6 +14,12 @@ use config::did_you_mean;
 use histories::history::Value;
 use histories::history::recorder::{string_json, value_json};
 use loads::Shape;
+
+/// The variables of a workload. One that a step of its set-up keeps has no value until then.
+pub type Variables = BTreeMap<String, Arc<OnceLock<String>>>;
+
+/// What a variable without a value reads as. It fits wherever a word or a number does.
+const UNSET: &str = "0";
 
 /// A compiled template.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -21,6 +31,7 @@ enum Segment {
     Slot(Slot, Encoding),
     /// The member of a custom input at this path of names and places.
     Path(Vec<String>, Encoding),
+    Variable(Arc<OnceLock<String>>, Encoding),
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -62,8 +73,14 @@ impl Template {
         Self(vec![Segment::Text(text.to_owned())])
     }
 
-    /// Compiles `source` for values of the shape `input`; slots without a filter use `encoding`.
-    pub fn compile(source: &str, encoding: Encoding, input: Shape) -> Result<Self, String> {
+    /// Compiles `source` for values of the shape `input`; slots without a filter use `encoding`. A variable is inserted
+    /// as it is, as in a workload.
+    pub fn compile(
+        source: &str,
+        encoding: Encoding,
+        input: Shape,
+        variables: &Variables,
+    ) -> Result<Self, String> {
         let mut segments = Vec::new();
         let mut rest = source;
         while let Some(open) = rest.find("{{") {
@@ -72,7 +89,7 @@ impl Template {
             }
             let inside = &rest[open + 2..];
             let close = inside.find("}}").ok_or("`{{` is never closed with `}}`")?;
-            segments.push(slot(&inside[..close], encoding, input)?);
+            segments.push(slot(&inside[..close], encoding, input, variables)?);
             rest = &inside[close + 2..];
         }
         if !rest.is_empty() {
@@ -113,7 +130,10 @@ impl Template {
     /// The slots whose value is inserted, not just its length.
     fn slots(&self) -> impl Iterator<Item = Slot> + '_ {
         self.0.iter().filter_map(|segment| match segment {
-            Segment::Text(_) | Segment::Path(..) | Segment::Slot(_, Encoding::Length) => None,
+            Segment::Text(_)
+            | Segment::Path(..)
+            | Segment::Variable(..)
+            | Segment::Slot(_, Encoding::Length) => None,
             Segment::Slot(slot, _) => Some(*slot),
         })
     }
@@ -123,6 +143,9 @@ impl Template {
         for segment in &self.0 {
             match segment {
                 Segment::Text(text) => out.extend_from_slice(text.as_bytes()),
+                Segment::Variable(text, encoding) => {
+                    word(out, text.get().map_or(UNSET, String::as_str), *encoding)
+                }
                 Segment::Slot(Slot::Key, encoding) => word(out, request.key, *encoding),
                 Segment::Slot(Slot::Token, encoding) => word(out, request.token, *encoding),
                 Segment::Slot(Slot::Value, encoding) => value(out, request.value, *encoding),
@@ -139,24 +162,29 @@ impl Template {
     }
 }
 
-fn slot(inside: &str, encoding: Encoding, input: Shape) -> Result<Segment, String> {
+fn slot(inside: &str, encoding: Encoding, input: Shape, variables: &Variables) -> Result<Segment, String> {
     let (name, filter) = match inside.split_once('|') {
         Some((name, filter)) => (name.trim(), Some(filter.trim())),
         None => (inside.trim(), None),
     };
     let members: Vec<String> = input.members().iter().map(|member| format!("value.{member}")).collect();
     let members = members.iter().enumerate().map(|(place, name)| (name.as_str(), Slot::Member(input, place)));
-    let slots: Vec<(&str, Slot)> = SLOTS.into_iter().chain(members).collect();
-    let encoding = filter.map_or(Ok(encoding), |filter| lookup(filter, &ENCODINGS, "there is no filter"));
-    Ok(match name.strip_prefix("value.").filter(|_| input == Shape::Any) {
-        Some(path) => Segment::Path(path.split('.').map(str::to_owned).collect(), encoding?),
-        None => Segment::Slot(lookup(name, &slots, "there is no")?, encoding?),
-    })
+    let filter = filter.map(|filter| lookup(filter, &ENCODINGS, "there is no filter")).transpose()?;
+    let encoding = filter.unwrap_or(encoding);
+    if let Some(path) = name.strip_prefix("value.").filter(|_| input == Shape::Any) {
+        return Ok(Segment::Path(path.split('.').map(str::to_owned).collect(), encoding));
+    }
+    let variables = variables
+        .iter()
+        .map(|(name, text)| (&**name, Segment::Variable(Arc::clone(text), filter.unwrap_or(Encoding::Raw))));
+    let slots = SLOTS.into_iter().chain(members).map(|(name, slot)| (name, Segment::Slot(slot, encoding)));
+    lookup(name, &Vec::from_iter(slots.chain(variables)), "there is no")
 }
 
-fn lookup<T: Copy>(word: &str, list: &[(&str, T)], message: &str) -> Result<T, String> {
-    if let Some((_, found)) = list.iter().find(|(name, _)| *name == word) {
-        return Ok(*found);
+/// Of several with one name the last counts.
+fn lookup<T: Clone>(word: &str, list: &[(&str, T)], message: &str) -> Result<T, String> {
+    if let Some((_, found)) = list.iter().rfind(|(name, _)| *name == word) {
+        return Ok(found.clone());
     }
     let names: Vec<&str> = list.iter().map(|(name, _)| *name).collect();
     Err(format!("{message} `{word}` in a template{}", suggest(word, &names)))
@@ -208,7 +236,9 @@ mod tests {
     fn rendered(source: &str, encoding: Encoding, key: &str, value: &Value) -> String {
         let mut out = Vec::new();
         let request = Request { token: "7 é", ..Request::new("write", key, value) };
-        Template::compile(source, encoding, Shape::Value).unwrap().render(&mut out, &request);
+        Template::compile(source, encoding, Shape::Value, &Variables::new())
+            .unwrap()
+            .render(&mut out, &request);
         String::from_utf8(out).unwrap()
     }
 
@@ -242,7 +272,7 @@ mod tests {
     #[test]
     fn members_of_lists_and_objects_have_names() {
         for shape in [Shape::Tuple(&["old", "new"]), Shape::Record(&["old", "new"])] {
-            let compile = |source| Template::compile(source, Encoding::Json, shape);
+            let compile = |source| Template::compile(source, Encoding::Json, shape, &Variables::new());
             let template = compile("{{ value.old }} {{ value.new }} {{ value.new | url }}").unwrap();
             let (mut out, value) = (Vec::new(), shape.of(&[Value::Nil, Value::Text("a b".into())]));
             template.render(&mut out, &Request::new("swap", "k", &value));
@@ -262,6 +292,7 @@ mod tests {
             "{{ key | length }} {{ value | length }} {{ value }}",
             Encoding::Raw,
             Shape::Value,
+            &Variables::new(),
         );
         let template = template.unwrap();
         assert_eq!((template.names_key(), template.values()), (false, 1));
@@ -269,7 +300,8 @@ mod tests {
 
     #[test]
     fn mistakes_are_reported_with_a_suggestion() {
-        let error = |source| Template::compile(source, Encoding::Url, Shape::Value).unwrap_err();
+        let error =
+            |source| Template::compile(source, Encoding::Url, Shape::Value, &Variables::new()).unwrap_err();
         assert_eq!(error("/{{ kye }}"), "there is no `kye` in a template; did you mean `key`?");
         assert_eq!(error("/{{ key | ulr }}"), "there is no filter `ulr` in a template; did you mean `url`?");
         assert_eq!(error("/{{ zzz }}"), "there is no `zzz` in a template; expected one of key, value, token");

@@ -1,4 +1,4 @@
-//! Operations that a person asks for one by one, in `harness lab` or by `[[request]]`.
+//! Operations that a person asks for one by one, in `harness lab` or by `[[request]]`, and those of a test.
 
 use std::sync::Arc;
 use std::time::Instant;
@@ -40,42 +40,76 @@ impl ManualClient {
 
     /// Performs one operation; also returns the request and the answer as text.
     pub async fn perform(&mut self, request: &SingleRequest) -> (Answer, Exchange) {
-        let SingleRequest { op, key, value } = request;
-        let f = op.name;
         let targets = Arc::clone(&self.targets);
-        let target = &targets.list[self.place];
-        let named = op.has_key.then_some(&**key);
-        let asked = RecordedRequest {
-            process: self.process,
-            f,
-            key: named,
-            value,
-            node: targets.recorded_node(self.place),
-        };
-        if op.has_key {
-            targets.note_manual_key(key);
-        }
-        op.steps(value).iter().for_each(|step| targets.note_manual_key(&step.key));
-        let permit = target.permit().await;
-        targets.begin(op, self.place, key, asked, targets.live.scheduled_until());
-        let index = targets.recorder.invoke(asked);
-        let began = Instant::now();
+        let permit = targets.list[self.place].permit().await;
+        let begun = self.begin(request);
         let token = self.token.as_deref().unwrap_or_default();
-        let request =
-            Request { f, key: named.unwrap_or_default(), value, token, process: Some(self.process) };
-        let (mut answer, exchange) = self.client.perform_openly(&request, targets.timeout).await;
+        let sent = Request { token, process: Some(self.process), ..request.for_client() };
+        let (mut answer, exchange) = self.client.perform_openly(&sent, targets.timeout).await;
         drop(permit);
-        targets.recorder.complete(asked, answer.completion());
-        answer.failed_output.iter().for_each(|output| _ = targets.recorder.failed_output(index, output));
-        targets.end(op, self.place, key, value, &answer, began.elapsed());
+        self.end(request, begun, &answer);
         if let Some(token) = answer.token.take() {
             self.token = Some(token);
         }
-        if op.mutates() && answer.outcome == Outcome::Info || answer.is_session_lost {
+        if request.op.mutates() && answer.outcome == Outcome::Info || answer.is_session_lost {
             self.process += self.stride;
             self.client.disconnect();
             self.token = None;
         }
         (answer, exchange)
+    }
+
+    /// Records that somebody else is about to send `request` to this client's node.
+    pub fn open(self, request: SingleRequest) -> OpenOperation {
+        OpenOperation { begun: self.begin(&request), client: self, request }
+    }
+
+    fn recorded<'a>(&'a self, SingleRequest { op, key, value }: &'a SingleRequest) -> RecordedRequest<'a> {
+        let node = self.targets.recorded_node(self.place);
+        RecordedRequest { process: self.process, f: op.name, key: op.has_key.then_some(key), value, node }
+    }
+
+    /// Returns its index in the history, and the time.
+    fn begin(&self, request: &SingleRequest) -> (u64, Instant) {
+        let (SingleRequest { op, key, value }, targets) = (request, &self.targets);
+        if op.has_key {
+            targets.note_manual_key(key);
+        }
+        op.steps(value).iter().for_each(|step| targets.note_manual_key(&step.key));
+        targets.begin(op, self.place, key, self.recorded(request), targets.live.scheduled_until());
+        (targets.recorder.invoke(self.recorded(request)), Instant::now())
+    }
+
+    fn end(&self, request: &SingleRequest, (index, began): (u64, Instant), answer: &Answer) {
+        let (SingleRequest { op, key, value }, targets) = (request, &self.targets);
+        targets.recorder.complete(self.recorded(request), answer.completion());
+        answer.failed_output.iter().for_each(|output| _ = targets.recorder.failed_output(index, output));
+        targets.end(op, self.place, key, value, answer, began.elapsed());
+    }
+}
+
+/// An operation that a test performs through its own driver.
+#[derive(Debug)]
+pub struct OpenOperation {
+    client: ManualClient,
+    request: SingleRequest,
+    begun: (u64, Instant),
+}
+
+impl OpenOperation {
+    pub fn index(&self) -> u64 {
+        self.begun.0
+    }
+
+    /// Records how it has ended, which is `told` as by a client program.
+    ///
+    /// # Errors
+    /// What was expected instead. It then stays open.
+    pub fn close(&self, told: &serde_json::Value) -> Result<(), String> {
+        let answer = self.client.targets.protocol.interpret_told(&self.request.for_client(), told);
+        let answer = answer
+            .map_err(|expected| format!("the result of `{}` is wrong: {expected}", self.request.op.name))?;
+        self.client.end(&self.request, self.begun, &answer);
+        Ok(())
     }
 }

@@ -36,7 +36,7 @@ pub use finals::{Extent, FinalOperations, Progress, Shown};
 pub use fresh::FreshChanges;
 pub use leaders::Leaders;
 pub use live::{Counts, Live, LoadStats, NodeStats, Sample, SessionState};
-pub use manual::ManualClient;
+pub use manual::{ManualClient, OpenOperation};
 pub use plan::{Numbers, Plan, Planned, Stream};
 pub use probe::Prober;
 pub use session::{run, run_directed};

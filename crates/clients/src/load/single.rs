@@ -7,7 +7,7 @@ use config::{did_you_mean, list};
 use histories::history::{Number, Value};
 use loads::{OpSpec, Shape, Step, Style, custom};
 
-use crate::client::Protocol;
+use crate::client::{Protocol, Request};
 
 /// The longest key and value, in bytes.
 const MAX_BYTES: usize = 1000;
@@ -46,6 +46,32 @@ impl SingleRequest {
     /// the value.
     pub fn new(protocol: &Protocol, f: &str, key: &str, value: &str) -> Result<Self, RequestRefusal> {
         Self::parse(protocol, (f, key, value), is_of_the_load)
+    }
+
+    /// A request as a test gives it, with an input as for [`SingleRequest::input`].
+    ///
+    /// # Errors
+    /// The same.
+    pub fn of_test(
+        protocol: &Protocol,
+        (f, key): (&str, &str),
+        value: &serde_json::Value,
+        style: Style,
+    ) -> Result<Self, String> {
+        let op = find(protocol, f)?;
+        if op.has_key {
+            Self::must_be_key(key)?;
+        }
+        let value = if value.is_null() && !op.has_input() {
+            Value::Nil
+        } else {
+            Self::input(protocol, op, value, style)?
+        };
+        Ok(Self { op, key: if op.has_key { key } else { "" }.into(), value })
+    }
+
+    pub(super) fn for_client(&self) -> Request<'_> {
+        Request::new(self.op.name, &self.key, &self.value)
     }
 
     /// The input of `op` that a director has given as JSON. Unlike a person, it may count from 1.
@@ -94,12 +120,7 @@ impl SingleRequest {
         is_reserved: fn(&OpSpec, &Value) -> bool,
     ) -> Result<Self, RequestRefusal> {
         let invalid = |expected: String| Err(RequestRefusal::Invalid(expected));
-        let Some(op) = protocol.specs().find(|known| known.name == f) else {
-            let known: Vec<&str> = protocol.operations().collect();
-            let expected =
-                did_you_mean(f, known.iter().copied(), &format!("expected {}", list(&known, "or")));
-            return invalid(format!("there is no operation {f:?}: {expected}"));
-        };
+        let op = find(protocol, f).map_err(RequestRefusal::Invalid)?;
         let has_key = op.has_key;
         let (key, text) = (if has_key { key.trim() } else { "" }, value.trim());
         if has_key {
@@ -190,6 +211,14 @@ impl SingleRequest {
             None => Ok(()),
         }
     }
+}
+
+fn find(protocol: &Protocol, f: &str) -> Result<&'static OpSpec, String> {
+    protocol.specs().find(|known| known.name == f).ok_or_else(|| {
+        let known: Vec<&str> = protocol.operations().collect();
+        let expected = did_you_mean(f, known.iter().copied(), &format!("expected {}", list(&known, "or")));
+        format!("there is no operation {f:?}: {expected}")
+    })
 }
 
 fn is_name(letter: char) -> bool {

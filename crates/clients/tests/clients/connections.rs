@@ -280,7 +280,7 @@ async fn a_node_on_the_other_loopback_is_found() {
 }
 
 #[tokio::test]
-async fn any_http_answer_is_a_sign_of_life() {
+async fn any_http_answer_but_503_is_a_sign_of_life() {
     for status in [200, 404, 500] {
         let address = answering(http(status, "whatever"));
         assert_eq!(connect(lab2(), address, PATIENT).ready().await, Ok(()));

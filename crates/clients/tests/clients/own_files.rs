@@ -258,3 +258,55 @@ fn a_request_must_have_its_key_and_every_member_of_its_input() {
         assert!(problems.contains(expected), "{problems}");
     }
 }
+
+#[tokio::test]
+async fn the_answer_to_ready_has_rules() {
+    let ready = async |rest: &str, address| {
+        let protocol = Protocol::parse(rest, Path::new("own.toml"), "own").unwrap();
+        connect(Arc::new(protocol), address, PATIENT).ready().await
+    };
+    for (table, status, is_ready) in [
+        ("", 503, true),
+        ("ready.path = '/health'", 404, true),
+        ("ready.path = '/health'", 503, false),
+        ("ready = { path = '/health', answer = [{ status = [200, 429], outcome = 'ok' }] }", 429, true),
+        ("ready = { path = '/health', answer = [{ status = [200, 429], outcome = 'ok' }] }", 501, false),
+        ("ready = { path = '/health', answer = [{ body = 'sealed', outcome = 'fail' }] }", 200, false),
+    ] {
+        let text = format!("read = {{ path = '/{{{{ key }}}}', value = '' }}\n{table}");
+        let answer = ready(&text, answering(http(status, "sealed"))).await;
+        assert_eq!(
+            answer,
+            is_ready.ok_or(format!("it answers `[ready]` with status {status}: sealed")),
+            "{table}"
+        );
+    }
+    let text = "transport = 'line'\nread.line = 'GET'\nready = { line = 'PING', answer = [{ body = 'PONG', outcome = 'ok' }] }";
+    assert_eq!(ready(text, lines("\n", "+PONG\n")).await, Ok(()));
+    assert_eq!(
+        ready(text, lines("\n", "-LOADING\n")).await,
+        Err("it answers `[ready]` with -LOADING".to_owned())
+    );
+}
+
+#[tokio::test]
+async fn a_line_may_have_a_set_in_json() {
+    let text = "kind = 'set'\ntransport = 'line'\nread = { line = 'read {{ key }}', entries = '/ok' }";
+    let read = ask(text, lines("\n", "{\"ok\": [3, 4]}\n"), "read", &Value::Nil).await;
+    assert_eq!((read.outcome, read.value.to_json()), (Outcome::Ok, serde_json::json!([3, 4])));
+}
+
+#[tokio::test]
+async fn requests_have_the_variables_of_the_workload() {
+    let folder = tempfile::tempdir().unwrap();
+    let text = "[write]\npath = '/{{ bucket }}/{{ key }}'\nbody = '[{{ value }}, {{ token | json }}]'";
+    std::fs::write(folder.path().join("own.toml"), text).unwrap();
+    let known = [("bucket", "v1/prod"), ("key", "not this")]
+        .map(|(name, text)| (name.to_owned(), Arc::new(text.to_owned().into())));
+    let variables = known.into_iter().chain([("token".to_owned(), Arc::default())]).collect();
+    let protocol = Protocol::load_with("own.toml", folder.path(), variables).unwrap();
+    protocol.set_variable("token", "s.1");
+    let mut client = connect(protocol, answering(http(200, "")), PATIENT);
+    let (_, exchange) = client.perform_openly(&Request::new("write", "k1", &Value::int(7)), PATIENT).await;
+    assert_eq!(exchange.asked, r#"POST /v1/prod/k1 [7, "s.1"]"#);
+}

@@ -188,7 +188,7 @@ fn mistakes_are_told_with_their_place_and_the_nearest_word() {
         ("leader-word = 3\n", "my.toml:1:15: `leader-word` is an integer; expected a string"),
         (
             "[ready]\npath = '/'\ntoken = '/t'\n",
-            "my.toml:3:1: unknown key `token` in [ready]; the keys in [ready] are method, path, headers and body",
+            "my.toml:3:1: unknown key `token` in [ready]; the keys in [ready] are method, path, headers, body, answer and error",
         ),
         (
             "[strong-raed]\npath = '/{{ key }}'\n",
@@ -208,7 +208,7 @@ fn mistakes_are_told_with_their_place_and_the_nearest_word() {
         ),
         (
             "transport = 'line'\n[history]\nline = 'LOG'\n",
-            "my.toml:2:1: `[history]` needs `entry`: what a line that shows an entry looks like",
+            "my.toml:2:1: `[history]` needs `entry`: what a line that shows an entry looks like; if the answer is JSON, `entries` says where the list is",
         ),
         ("[read\n", "my.toml:1:6: this is not TOML; unclosed table, expected `]`"),
     ];

@@ -52,7 +52,10 @@ impl<'a> Body<'a> {
             Some(Json::Object(members)) => {
                 let any = |names: &[&str]| names.iter().filter_map(|name| member(members, name)).any(failed);
                 let is_plain = !members.contains_key("ok") && !members.contains_key("success");
-                any(&MADE) || is_plain && (any(&TOLD) || refused())
+                let has_error = member(members, "error").is_some_and(|error| {
+                    error.is_object() || error.as_str().is_some_and(|text| !text.is_empty())
+                });
+                any(&MADE) || is_plain && (any(&TOLD) || has_error || refused())
             }
             Some(json) => failed(json) || refused(),
             None => self.text.is_some_and(|text| is(&FAILED, text)) || refused(),
@@ -89,10 +92,10 @@ mod tests {
 
     #[test]
     fn the_name_of_a_refusal_denies_as_a_value_and_not_as_a_field() {
-        for text in [r#"{"status":"NOT_LEADER"}"#, r#"{"err": "ErrWrongLeader"}"#] {
+        for text in [r#"{"status":"NOT_LEADER"}"#, r#"{"err": "ErrWrongLeader"}"#, r#"{"error": "busy"}"#] {
             assert!(Body::new(text.as_bytes()).is_denial(), "{text}");
         }
-        assert!(!Body::new(br#"{"term":1,"wrong_leader":false}"#).is_denial());
+        assert!(!Body::new(br#"{"term":1,"wrong_leader":false,"error":""}"#).is_denial());
     }
 
     #[test]

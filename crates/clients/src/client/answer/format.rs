@@ -26,6 +26,8 @@ const MAX_PENDING: usize = 100;
 const QUOTED_CHARS: usize = 120;
 /// The statuses that send the same request to another address (RFC 9110, sections 15.4.8 and 15.4.9).
 const REDIRECTS: [u16; 2] = [307, 308];
+/// The status of a server that cannot serve yet (RFC 9110, section 15.6.4).
+const UNAVAILABLE: u16 = 503;
 
 /// How to interpret the answers of one operation.
 #[derive(Clone, Debug, Default)]
@@ -242,7 +244,10 @@ impl AnswerFormat {
 
     fn default_meaning(&self, purpose: Purpose, status: Status, body: &Body<'_>) -> Meaning {
         if purpose == Purpose::Ready {
-            return Meaning::Ok;
+            // Any other status may only mean that the path does not exist.
+            let is_named = self.rules.iter().any(|rule| rule.meaning == Meaning::Ok);
+            let is_refused = status.as_http() == UNAVAILABLE || self.error_message(body).is_some();
+            return if is_named || is_refused { Meaning::Fail } else { Meaning::Ok };
         }
         let unknown = if purpose.mutates() { Meaning::Info } else { Meaning::Fail };
         match status.as_http() / 100 {

@@ -59,6 +59,14 @@ pub(in crate::client) enum Condition {
 }
 
 impl Rule {
+    pub const ANY_IS_OK: Self = Self {
+        status: Vec::new(),
+        places: Vec::new(),
+        condition: Condition::Exists,
+        body: None,
+        meaning: Meaning::Ok,
+    };
+
     pub(super) fn has_status(&self, status: Status) -> bool {
         self.status.is_empty()
             || self.status.iter().any(|(low, high)| (*low..=*high).contains(&status.number()))

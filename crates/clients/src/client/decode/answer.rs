@@ -2,6 +2,7 @@
 
 use serde_json::Value as Json;
 
+use super::schema::RULE_KEYS;
 use super::values::{compiled, fail, message_pattern, regex};
 use crate::client::answer::Purpose;
 use crate::client::answer::format::AnswerFormat;
@@ -13,7 +14,6 @@ use config::{Field, Section, Val};
 use loads::{Effect, OpSpec, Shape};
 
 pub(super) const METADATA_KEYS: [&str; 7] = ["achieved", "acks", "role", "term", "leader", "token", "hint"];
-const RULE_KEYS: [&str; 8] = ["status", "at", "equals", "matches", "exists", "null", "body", "outcome"];
 const CONDITIONS: [&str; 4] = ["equals", "matches", "exists", "null"];
 
 /// Where to find values in an answer, and what it means.
@@ -73,7 +73,7 @@ pub(super) fn answer_format(
 
 fn rule(field: &Field<'_>, title: &str, may_miss: bool, is_grpc: bool) -> Option<Rule> {
     let before = field.sink.count();
-    let table = field.section(title, &RULE_KEYS)?;
+    let table = field.section(title, &RULE_KEYS.map(|(name, ..)| name))?;
     let status = table
         .field("status")
         .map(|field| if is_grpc { codes(&field) } else { statuses(&field) })
@@ -166,7 +166,7 @@ pub(super) fn has_place(table: &Section<'_>, key: &str) -> bool {
     table.field(key).is_some_and(|field| !is_empty(&field))
 }
 
-fn place(field: &Field<'_>) -> Option<Place> {
+pub(in crate::client) fn place(field: &Field<'_>) -> Option<Place> {
     let text = field.text()?;
     if let Some(source) = text.strip_prefix("re:") {
         return compiled(field, source).map(Place::Regex);

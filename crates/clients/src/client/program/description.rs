@@ -1,14 +1,32 @@
 //! A client program as a [`Protocol`], which is what the rest of the harness asks about the abilities of a system.
 
+use serde_json::Value as Json;
+
 use super::library::JSON_LINES;
-use crate::client::answer::{Purpose, ValueKind};
+use super::words;
+use crate::client::answer::{Answer, Purpose, ValueKind};
 use crate::client::decode::default_ready;
 use crate::client::lines::LineCleaner;
 use crate::client::maelstrom::{self, Dialect};
 use crate::client::protocol::{Operation, PROBES, Protocol, Transport};
-use loads::{Load, OpSpec};
+use crate::client::request::Request;
+use loads::{Load, OpSpec, Shape};
 
 impl Protocol {
+    /// What a test says of an operation that it has performed itself. It uses the words of a client program.
+    ///
+    /// # Errors
+    /// What was expected instead.
+    pub fn interpret_told(&self, request: &Request<'_>, told: &Json) -> Result<Answer, String> {
+        let (operation, _) = self.begin(request)?;
+        let has_output = operation.spec.is_some_and(|op| !matches!(op.output, Shape::Nothing | Shape::Any));
+        // Taken for null, it would say that the key is missing.
+        if told["type"] == "ok" && has_output && told.get("value").is_none() {
+            return Err("expected what it has returned, as its `value`".to_owned());
+        }
+        Ok(operation.conclude(Ok(words::interpret(told, (operation, request), ("", &[]))?), request.value))
+    }
+
     /// The same as [`Protocol::of_program`] for a node that reads the requests by itself.
     pub fn of_library(load: &'static Load, mix: &[&'static OpSpec], probes: &[&str]) -> Self {
         Self { name: JSON_LINES.to_owned(), ..Self::of_program(load, mix, probes, false) }
@@ -58,6 +76,7 @@ impl Protocol {
             line_end: true,
             request_end: String::new(),
             first_token: String::new(),
+            variables: Default::default(),
         }
     }
 }

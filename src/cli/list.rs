@@ -26,7 +26,7 @@ const SUITES: [(&str, &str); 8] = [
     ("pubsub", "a replicated log; the assignment is pubsub/lab"),
     ("maelstrom", "programs for Maelstrom and Gossip Glomers"),
     ("jepsen", "Jepsen's suite for etcd"),
-    ("known", "published bugs of real systems"),
+    ("known", "bugs of real systems, most of them published"),
     ("found", "bugs of real systems that the harness found"),
 ];
 

@@ -124,7 +124,7 @@ cases! {
         ),
         request => fails(
             "request = \"DELETE /members\"",
-            ["step 1 of the setup, `DELETE /members` at n1, failed: exit code 1", "501"],
+            ["step 1 of the setup, `DELETE /members` at n1, failed: status 501", "Unsupported method"],
         ),
     }
 }

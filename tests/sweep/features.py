@@ -568,6 +568,18 @@ ENDINGS = [
 ]
 
 
+def sealed(plan: Plan) -> None:
+    """After each start a node refuses everything, until it is sent the key that a step has kept."""
+    plan.store["seal"] = f"key {plan.workload['seed']}"
+    plan.workload["setup"] = [
+        {"when": "listening", "request": "POST /", "body": '{"f": "init"}', "keep": {"seal": "/value"}},
+        {"when": "every-start", "node": "all", "request": "POST /", "body": '{"f": "unseal", "key": "{{ seal }}"}'},
+    ]
+
+
+STEPS = [Feature("sealed", 0.3, sealed, unless="external compose")]
+
+
 def draw(seed: int, folder: Path, simulate: bool = False) -> Plan:
     plan = Plan(Random(seed), folder)
     plan.store = {"notes": str(folder / "notes"), "clients": 5, "flaw": "", "flawed": [], "moment": ""}
@@ -604,7 +616,7 @@ def draw(seed: int, folder: Path, simulate: bool = False) -> Plan:
             feature.switch_on(plan)
     # With a stream of their own, these tables can change while a seed draws the same from all others.
     apart = Random(f"surroundings {seed}")
-    for feature in SURROUNDINGS + ROLES + TIMESTAMPS + OF_RUBRICS:
+    for feature in SURROUNDINGS + ROLES + TIMESTAMPS + OF_RUBRICS + STEPS:
         if apart.random() < feature.chance and feature.fits(plan):
             feature.switch_on(plan)
     if plan.has("right") and not plan.has("usurper endless-election"):

@@ -39,6 +39,7 @@ class Node:
         self.changed = threading.Condition()
         self.log: list[Json] = []
         self.caught_up = False
+        self.is_sealed = "seal" in settings
         self.chance = Random(name)
         self.found: str | None = None
         self.session = os.urandom(8).hex()
@@ -150,6 +151,13 @@ class Node:
     def answer(self, op: Json) -> Json:
         if not op:
             return {"type": "ok"}
+        if op["f"] == "init":
+            return {"type": "ok", "value": self.settings["seal"]}
+        if op["f"] == "unseal" and op["key"] == self.settings["seal"]:
+            self.is_sealed = False
+            return {"type": "ok"}
+        if self.is_sealed and op["f"] != "session":
+            return REFUSAL
         if op["f"] == "session":
             return {"type": "ok", "value": self.session}
         if op.pop("session", self.session) != self.session and self.settings.get("sessions"):

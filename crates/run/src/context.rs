@@ -1,7 +1,7 @@
 //! What the threads of a run share.
 
 use std::collections::BTreeMap;
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::sync::mpsc::Sender;
 use std::sync::{Arc, OnceLock};
 use std::time::{Duration, Instant};
@@ -9,7 +9,7 @@ use std::time::{Duration, Instant};
 use parking_lot::{Mutex, MutexGuard};
 
 use crate::backend::Backend;
-use crate::drive::commands::{Commands, Situations};
+use crate::drive::commands::{Commands, Situations, StepOutput};
 use crate::drive::disks_and_clocks::NodeMachines;
 use crate::drive::happening::Input;
 use crate::drive::outages::Outages;
@@ -23,6 +23,7 @@ use crate::start::jobs::Jobs;
 use crate::start::unready::Unready;
 use checks::{Capability, End};
 use clients::client::program::Programs;
+use clients::client::{Address, NodeRoute};
 use clients::load::Targets;
 use clients::traffic::{SearchScope, TrafficLog};
 use cluster::{Cluster, CpuWaits};
@@ -86,6 +87,11 @@ pub(crate) struct Preparation {
     pub hooks: tokio::sync::Mutex<Option<(u32, Result<(), String>)>>,
     /// Whether its port for clients has been found.
     pub has_port: tokio::sync::Mutex<bool>,
+    /// Held while a step of the setup is performed at it.
+    pub stepping: tokio::sync::Mutex<()>,
+    /// How many of the steps for every start it has had since its last.
+    pub steps_done: AtomicUsize,
+    pub output: Arc<StepOutput>,
 }
 
 /// Connections between nodes that bypassed the link.
@@ -331,6 +337,8 @@ impl RunContext {
             let kept = renewed.and_then(|()| self.machines.keep_volumes(node));
             kept.map_err(|error| format!("the volumes of {node} could not be prepared: {error}"))?;
         }
+        self.write_kept(node)?;
+        self.preparations[node].steps_done.store(0, Ordering::Relaxed);
         self.assertions.before_start(node);
         // First the links, as the node may be contacted as soon as it runs.
         self.network.node_up(node).map_err(|error| error.to_string())?;
@@ -345,6 +353,11 @@ impl RunContext {
         self.progress.event(&RunEvent::NodeStarted { node: node.to_owned(), pid: u64::from(pid) });
         self.begin_hooks(node, pid);
         Ok(pid)
+    }
+
+    /// The address at which this process reaches a port of `node`.
+    pub fn address(&self, node: &str, port: u16) -> Option<Address> {
+        if let NodeRoute::Net(address) = self.backend.route(node, port) { Some(address) } else { None }
     }
 
     /// Keeps and displays why `node` is not ready. What follows an interruption may be its result.

@@ -60,6 +60,19 @@ impl Interrupt {
         Ok(interrupt)
     }
 
+    /// Takes the end of standard input for a signal. A parent that holds its other end then leaves nothing behind, however it dies.
+    pub fn follow_input(&self) -> io::Result<()> {
+        let interrupt = self.clone();
+        let follow = move || {
+            // An error ends the input too.
+            let _ = io::copy(&mut io::stdin(), &mut io::sink());
+            if !interrupt.asked() {
+                let _ = nix::sys::signal::raise(nix::sys::signal::SIGTERM);
+            }
+        };
+        std::thread::Builder::new().name("input".into()).spawn(follow).map(drop)
+    }
+
     /// Whether the user asked to stop.
     pub fn asked(&self) -> bool {
         self.0.signals.load(Ordering::SeqCst) > 0

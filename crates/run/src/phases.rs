@@ -124,7 +124,6 @@ pub(crate) struct Running<'a> {
     traffic: RefCell<task::JoinHandle<()>>,
     clock: LoadClock,
     director: RefCell<Option<Director>>,
-    is_controlled: bool,
 }
 
 /// How far a run came after its main phase.
@@ -210,7 +209,6 @@ impl<'a> Running<'a> {
             traffic,
             clock,
             director: director.into(),
-            is_controlled,
         })
     }
 
@@ -225,7 +223,6 @@ impl<'a> Running<'a> {
             epoch: self.epoch,
             speed: &self.speed,
             stop: &self.stop,
-            is_controlled: self.is_controlled,
             options,
             runtime: &self.system.runtime,
             subscribers: self.subscribers.as_ref(),
@@ -324,7 +321,7 @@ impl<'a> Running<'a> {
             healed.unwrap_or_else(|why| outcome.fail(why));
             return Ending::CutShort;
         }
-        match healed.map_err(str::to_owned).and_then(|()| stage.settle_after_heal()) {
+        match healed.map_err(str::to_owned).and_then(|()| stage.settle_after_heal(false)) {
             Ok(true) => return Ending::Settled,
             // The loss of the warden is reported separately.
             Err(why) if !stage.is_lost() => outcome.fail(why),

@@ -57,10 +57,7 @@ nodes ="#;
     assert_eq!((process.confinement.number, process.confinement.limits.memory), (1, Some(64 << 20)));
     assert!(plan.loses_power && node.traced.is_some_and(|traced| traced.disk && !traced.clock));
     let step = &plan.setup[0];
-    assert_eq!(
-        (step.node, step.label.as_str(), step.argv.join(" ").as_str()),
-        (2, "echo {{ id }}", "echo C")
-    );
+    assert_eq!((&step.nodes[..], step.action.label().as_str()), (&[2][..], "echo {{ id }}"));
     assert!(plan.program.is_none());
 }
 

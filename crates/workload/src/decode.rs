@@ -59,7 +59,7 @@ keys! {
         "commands" = by_hand(|| by_plain_name(table_schema(command::KEYS, &[])));
         /// what must be installed; the run ends with exit code 4 if it is not
         "needs" = sections::needs::NeedKeys::table();
-        /// steps performed once, in order, when all nodes are ready; each has either `run` or `request`
+        /// steps that are performed in order before the load, some also after each later start; each has either `run` or `request`
         "setup" = by_hand(|| with_either(sections::setup::StepKeys::schema(), "run", "request")).list("tables");
         /// how clients communicate with nodes
         "client" = by_hand(client::schema);
@@ -232,12 +232,13 @@ fn decode_all(root: &Table, path: &Path, overrides: &Overrides, sink: &Sink<'_>)
     let vars = vars::decode(top.field("vars").as_ref(), &harness_word());
 
     let cluster_section = section(&top, "cluster", ClusterSpec::keys(), "nodes and command");
-    let read = |section| sections::nodes::nodes((&top, root), section, vars.as_ref(), path);
+    let kept = sections::setup::kept_names(root);
+    let read = |section| sections::nodes::nodes((&top, root), section, (vars.as_ref(), &kept), path);
     let Nodes { cluster, groups, jobs, mut roster, versions, needs, setup } =
         cluster_section.as_ref().map(read).unwrap_or_default();
     let nodes = roster.as_ref().map(|roster| roster.replicas().to_vec());
     let client_section = section(&top, "client", ClientKeys::keys(), "protocol = \"lab2\"");
-    let client = client_section.as_ref().and_then(|section| client::client(section, vars.as_ref()));
+    let client = client_section.as_ref().and_then(|section| client::client(section, vars.as_ref(), &kept));
     let (mut client, protocol) = client.unzip();
     let mut protocol = protocol.flatten();
     let load_section = section(&top, "load", LoadKeys::keys(), "");
@@ -418,6 +419,7 @@ fn decode_all(root: &Table, path: &Path, overrides: &Overrides, sink: &Sink<'_>)
         versions,
         needs,
         setup,
+        kept,
         client: client?,
         load: load?,
         traced: crate::fault::traced(&faults),

@@ -2,11 +2,14 @@
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
+use std::sync::{Arc, OnceLock};
 
 use minijinja::Value;
 
 use super::{ClusterSpec, Container, Group, Job, Named, Workload};
 use crate::fault::roster::Roster;
+use clients::client::{Protocol, Variables};
+use config::Problems;
 
 /// The first port of the first node, where nodes have networks of their own and the workload names none.
 const FIRST_PORT: u16 = cluster::ports::UNSHARED;
@@ -47,6 +50,8 @@ pub struct Situation {
     pub version: String,
     /// For the command of a join or a leave: the name of the variable, and its node.
     pub subject: Option<(String, String)>,
+    /// What the steps of `[[setup]]` have kept so far.
+    pub kept: BTreeMap<String, String>,
 }
 
 /// The parts of a workload that templates depend on. A node's place is its index in [`Roster::nodes`].
@@ -58,6 +63,8 @@ pub struct Layout<'a> {
     pub roster: &'a Roster,
     pub vars: &'a BTreeMap<String, String>,
     pub versions: &'a BTreeMap<String, BTreeMap<String, String>>,
+    /// The names of the variables that `[[setup]]` keeps. Each is empty until then.
+    pub kept: &'a [String],
     /// The workload's file.
     pub file: &'a Path,
 }
@@ -65,8 +72,17 @@ pub struct Layout<'a> {
 impl Workload {
     /// What the templates of its nodes depend on.
     pub fn layout(&self) -> Layout<'_> {
-        let Workload { cluster, groups, jobs, roster, vars, versions, file, .. } = self;
-        Layout { cluster, groups, jobs, roster, vars, versions, file }
+        let Workload { cluster, groups, jobs, roster, vars, versions, kept, file, .. } = self;
+        Layout { cluster, groups, jobs, roster, vars, versions, kept, file }
+    }
+
+    /// Its protocol file, or the built-in one that it names.
+    ///
+    /// # Errors
+    /// The file has changed since the workload was read.
+    pub fn load_protocol(&self) -> Result<Arc<Protocol>, Problems> {
+        let folder = self.file.parent().unwrap_or(Path::new(""));
+        Protocol::load_with(&self.client.protocol, folder, for_protocol(&self.vars, &self.kept))
     }
 }
 
@@ -180,6 +196,11 @@ impl<'a> Layout<'a> {
         ]);
         let vars = self.vars.iter().chain(self.versions.get(&now.version).into_iter().flatten());
         values.extend(vars.map(|(name, value)| (name.clone(), Value::from(value.clone()))));
+        values.extend(
+            self.kept
+                .iter()
+                .map(|name| (name.clone(), Value::from(now.kept.get(name).cloned().unwrap_or_default()))),
+        );
         if let Some((variable, subject)) = &now.subject {
             values.extend(
                 those(&|node| node == subject).first().map(|node| (variable.clone(), described(node))),
@@ -198,6 +219,12 @@ impl<'a> Layout<'a> {
         ]);
         values
     }
+}
+
+/// The variables of a protocol file. Those that are `kept` get their values later.
+pub(crate) fn for_protocol(vars: &BTreeMap<String, String>, kept: &[String]) -> Variables {
+    let known = vars.iter().map(|(name, value)| (name.clone(), Arc::new(OnceLock::from(value.clone()))));
+    known.chain(kept.iter().map(|name| (name.clone(), Arc::default()))).collect()
 }
 
 /// `host:port`, with brackets around an address of IPv6.

@@ -44,6 +44,7 @@ mod request;
 mod resolved;
 pub mod schema;
 mod sections;
+mod step;
 mod template;
 pub mod title;
 mod vars;
@@ -54,7 +55,8 @@ pub use include::{COMMAND_KEYS, PATH_KEYS, ROOT_HAS, map_words, root_with};
 pub use layout::{Layout, NodeFacts, PeerFacts, Situation, authority};
 pub use plain::PlainWorkload;
 pub use render::{
-    RenderError, RenderedNode, render_command, render_job, render_node, render_node_in, render_setup,
+    RenderError, RenderedNode, render_client, render_command, render_job, render_node, render_node_in,
+    render_request,
 };
 pub use sections::Settle;
 pub use sections::client::ELECTION_PROBE;
@@ -62,6 +64,7 @@ pub use sections::cluster::{ClusterSpec, Restart};
 pub use sections::forbidden::LogRule;
 pub use sections::provision::NodeFile;
 pub use sections::unmet::{OF_KEYS, OF_NODES};
+pub use step::{Action, SetupStep, StepTime};
 pub use template::TemplateError;
 
 /// The word for whichever node leads when the request is due.
@@ -286,6 +289,8 @@ pub struct Workload {
     pub needs: Option<Needs>,
     /// `[[setup]]`, in the file's order.
     pub setup: Vec<SetupStep>,
+    /// The names of the variables that these steps keep.
+    pub kept: Vec<String>,
     /// `[client]`
     pub client: ClientSpec,
     /// `[load]`
@@ -388,30 +393,6 @@ pub struct ScheduledRequest {
     pub premise: String,
 }
 
-/// `[[setup]]`: a step performed once when all nodes are ready.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct SetupStep {
-    /// `node`: the index of the node that runs the command or receives the request.
-    pub node: usize,
-    pub action: Action,
-}
-
-/// The action of a setup step.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Action {
-    /// `run`: a command line, a template.
-    Run(String),
-    /// `request`: an HTTP request to the node's port.
-    Request {
-        /// Such as `POST`.
-        method: String,
-        /// A template.
-        path: String,
-        /// `body`: a template.
-        body: Option<String>,
-    },
-}
-
 /// `[client]`
 #[derive(Clone, Debug)]
 pub struct ClientSpec {
@@ -474,7 +455,9 @@ pub struct MaelstromSpec {
 /// The client program of `[client]`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ClientProgram {
-    /// `command`, rendered and split into words. Files that it names have absolute paths.
+    /// `command`, a template.
+    pub command: String,
+    /// That template, rendered and split into words. Files that it names have absolute paths.
     pub argv: Vec<String>,
     /// The name and text of each built-in file that `argv` names, to be created in the program's working directory.
     pub built_in: Vec<(String, &'static str)>,

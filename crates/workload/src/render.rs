@@ -10,8 +10,15 @@ use minijinja::Value;
 use super::command::{CommandError, OWN_FILE, absolute_words, absolute_words_if, check_script, find_command};
 use super::layout::{Layout, NodeFacts, Situation};
 use super::template::{self, TemplateError};
-use super::{Action, ClusterSpec, Job, NodeFile, SetupStep, Workload};
+use super::{ClusterSpec, Job, NodeFile, Workload};
 use checks::Capability;
+use clients::client::steps::StepRequest;
+
+/// The name and the text of each built-in file that a command names.
+type BuiltIn = Vec<(String, &'static str)>;
+
+/// The start of a range of Unicode for private use. While a command is split into words, it holds the punctuation of kept output.
+const SHIELD: u32 = 0xF_0000;
 
 /// The rendered templates of a node.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -106,23 +113,37 @@ pub(super) fn bases(cluster: &ClusterSpec, file: &Path) -> Vec<PathBuf> {
     bases
 }
 
-/// Renders the command line of a setup step; `facts` are those of its node.
+/// Renders the request of a step that goes to the node in `place`.
 ///
 /// # Errors
 /// Rare after validation, which renders with example facts: a template may fail with these facts alone.
-pub fn render_setup(
-    workload: &Workload,
-    step: &SetupStep,
-    facts: &NodeFacts,
-) -> Result<Vec<String>, TemplateError> {
-    let layout = workload.layout();
-    Ok(with_absolute_paths(render_step(&layout, step, facts)?, &layout, step.node))
+pub fn render_request(
+    layout: &Layout<'_>,
+    request: &StepRequest,
+    (place, facts): (usize, &NodeFacts),
+    now: &Situation,
+) -> Result<StepRequest, TemplateError> {
+    let mut values = values(layout, place, facts, now);
+    values.extend(now.kept.iter().map(|(name, text)| (name.clone(), Value::from(text.clone()))));
+    let render = |text: &String| template::render(text, &values);
+    let header = |(name, text): &(String, String)| match render(text)? {
+        text if text.contains(char::is_control) => {
+            Err(TemplateError::whole("has a header of several lines", "expected one"))
+        }
+        text => Ok((name.clone(), text)),
+    };
+    Ok(StepRequest {
+        method: request.method.clone(),
+        path: render(&request.path)?,
+        headers: request.headers.iter().map(header).collect::<Result<_, _>>()?,
+        body: request.body.as_ref().map(render).transpose()?,
+    })
 }
 
 /// Renders a command of the user that runs at the node in `place`.
 ///
 /// # Errors
-/// As for [`render_setup`].
+/// As for [`render_request`].
 pub fn render_command(
     layout: &Layout<'_>,
     command: &str,
@@ -145,26 +166,27 @@ fn with_absolute_paths(mut argv: Vec<String>, layout: &Layout<'_>, place: usize)
     argv
 }
 
-/// Like [`render_setup`], but does not make paths absolute.
-pub(super) fn render_step(
-    layout: &Layout<'_>,
-    step: &SetupStep,
-    facts: &NodeFacts,
-) -> Result<Vec<String>, TemplateError> {
-    let (cluster, values) = (layout.cluster, values(layout, step.node, facts, &layout.first_situation()));
-    match &step.action {
-        Action::Run(command) => words_of_action(&template::render(command, &values)?),
-        Action::Request { method, path, body } => {
-            let path = template::render(path, &values)?;
-            let body = body.as_ref().map(|body| template::render(body, &values)).transpose()?;
-            let node = format!("http://{}:{}", facts.host, facts.port);
-            // An election may be in progress. Stop retrying in time to report the refusal.
-            let retry = (cluster.ready_within.as_secs_f64() * 0.8).to_string();
-            let argv =
-                [&harness_path(), "client", "--node", &node, "--retry", &retry, "request", method, &path];
-            Ok(argv.map(str::to_owned).into_iter().chain(body).collect())
+/// The words of the client program's `command`, and the built-in files that they name. Its files are relative to `folder` or to the
+/// current directory.
+///
+/// # Errors
+/// It cannot be rendered, or not be run.
+pub fn render_client(
+    command: &str,
+    folder: &Path,
+    vars: &BTreeMap<String, String>,
+    kept: impl Iterator<Item = (String, String)>,
+) -> Result<(Vec<String>, BuiltIn), TemplateError> {
+    let vars = vars.clone().into_iter().chain(kept.map(|(name, text)| (name, as_one_word(&text)))).collect();
+    let (mut argv, mut built_in) = (render_program(command, &vars, &[folder, Path::new(".")])?, Vec::new());
+    for word in &mut argv {
+        if let Some(text) = program_instead_of(&folder.join(&*word)) {
+            // The copy is in the working directory, whichever folder the workload takes it from.
+            *word = word.rsplit('/').next().unwrap_or_default().to_owned();
+            built_in.push((word.clone(), text));
         }
     }
+    Ok((argv, built_in))
 }
 
 /// Renders the command line of a client program, and checks that it can be run. Relative paths are searched in `bases`.
@@ -214,7 +236,26 @@ fn words(text: &str) -> Result<Vec<String>, TemplateError> {
     if argv.first().is_none_or(String::is_empty) {
         return Err(bad("is empty", "expected a program and its arguments"));
     }
-    Ok(argv)
+    Ok(argv.iter().map(|word| unshielded(word)).collect())
+}
+
+/// What a node or a step has printed is text, also within quotes: [`words`] neither splits it nor finds operators in it.
+fn as_one_word(text: &str) -> String {
+    let is_special = |letter: &char| " \t\r\n'\"\\#;|&<>$`".contains(*letter);
+    text.chars()
+        .map(|letter| {
+            Some(letter)
+                .filter(is_special)
+                .and_then(|it| char::from_u32(SHIELD + u32::from(it)))
+                .unwrap_or(letter)
+        })
+        .collect()
+}
+
+fn unshielded(word: &str) -> String {
+    let plain =
+        |letter: char| u8::try_from(u32::from(letter).wrapping_sub(SHIELD)).map_or(letter, char::from);
+    word.chars().map(plain).collect()
 }
 
 /// Like [`render_node`], but does not make paths absolute.
@@ -265,6 +306,9 @@ fn render_spec(
     values.insert("dir".to_owned(), Value::from(dir.display().to_string()));
     values.insert("harness".to_owned(), Value::from(harness_path()));
     for value in values.values_mut() {
+        if let Some(text) = value.as_str() {
+            *value = unshielded(text).into();
+        }
         // The harness has quoted it, when it made the name of a file absolute.
         let quoted = value.as_str().and_then(|text| text.strip_prefix("'/")).and(value.as_str());
         if let Some(Ok([path])) =
@@ -366,6 +410,7 @@ fn harness_path() -> String {
 /// The variables of a command line.
 fn values(layout: &Layout<'_>, place: usize, facts: &NodeFacts, now: &Situation) -> BTreeMap<String, Value> {
     let mut values = layout.values(place, facts, now);
+    values.extend(now.kept.iter().map(|(name, text)| (name.clone(), Value::from(as_one_word(text)))));
     let dir = facts.dir.display().to_string();
     values.insert("dir".to_owned(), Value::from(shell_words::quote(&dir).into_owned()));
     values.insert("harness".to_owned(), Value::from(harness_word()));

@@ -34,3 +34,14 @@ pub fn schema() -> Json {
     schema["anyOf"] = json!([whole, { "required": ["include"] }]);
     schema
 }
+
+/// The same for a file that workloads include. It need not have anything, as others may have the rest.
+pub fn of_part() -> Json {
+    let mut schema =
+        document_schema("part of a harness workload", "Keys that workloads include.", Document::keys());
+    let tables = schema["properties"].as_object_mut().into_iter().flat_map(|keys| keys.values_mut());
+    for table in tables.filter(|it| it["type"] == "object").filter_map(Json::as_object_mut) {
+        table.retain(|rule, _| !["required", "oneOf", "anyOf"].contains(&&**rule));
+    }
+    schema
+}

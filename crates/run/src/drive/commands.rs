@@ -1,15 +1,20 @@
 //! The user's commands during a run, and what their templates and those of the nodes know by then.
 //!
-//! Each node has a process for the commands of faults and one for its readiness. They have its network and files, and are
+//! Each node has a process for the commands of faults, one for `[[setup]]` and one for its readiness. They have its network and files, and are
 //! supervised in a [`Cluster`] of their own: their starts and ends are no events of the system under test.
 
+use std::borrow::Cow;
 use std::collections::BTreeMap;
+use std::io::PipeWriter;
 use std::path::PathBuf;
+use std::sync::Arc;
 use std::time::Instant;
 
 use parking_lot::{Mutex, MutexGuard};
 
 use crate::prepare::plan::ClusterPlan;
+use clients::client::MAX_ANSWER_BYTES;
+use cluster::console::Console;
 use cluster::{Cluster, Mark, NodeSpec};
 use workload::fault::world::CommandEnd;
 use workload::{RenderedNode, Situation, render_command, render_node_in};
@@ -21,6 +26,7 @@ pub(crate) const OUTPUT_LINES: usize = 5;
 #[derive(Clone, Copy, Debug)]
 pub enum Purpose {
     Fault,
+    Setup,
     Readiness,
     /// The one with this number among its hooks.
     Hook(usize),
@@ -31,16 +37,41 @@ impl Purpose {
     pub(crate) fn name(self, node: &str) -> String {
         match self {
             Purpose::Fault => format!("{node}+commands"),
+            Purpose::Setup => format!("{node}+setup"),
             Purpose::Readiness => format!("{node}+ready"),
             Purpose::Hook(number) => format!("{node}+hook-{}", number + 1),
         }
     }
 }
 
+/// The standard output of the last step at a node. Its log has that only with times, in pieces, and without secrets.
+#[derive(Debug, Default)]
+pub(crate) struct StepOutput(pub Mutex<Vec<u8>>);
+
+impl Console for StepOutput {
+    fn opened(&self, _life: u64, _input: PipeWriter) {
+        self.0.lock().clear();
+    }
+
+    fn reads_lines(&self) -> bool {
+        false
+    }
+
+    fn printed<'b>(&self, _life: u64, bytes: &'b [u8]) -> Cow<'b, [u8]> {
+        let mut all = self.0.lock();
+        if all.len() <= MAX_ANSWER_BYTES {
+            all.extend_from_slice(bytes);
+        }
+        bytes.into()
+    }
+
+    fn closed(&self, _life: u64) {}
+}
+
 /// The further processes of the nodes, from their specs for each purpose, which lack the node's own tracer. `log` gives the path of a log.
 pub(crate) fn specs(
     plan: &ClusterPlan,
-    for_faults: &[NodeSpec],
+    (for_faults, outputs): (&[NodeSpec], &[Arc<StepOutput>]),
     for_readiness: &[NodeSpec],
     log: impl Fn(&str) -> PathBuf,
 ) -> Vec<NodeSpec> {
@@ -49,6 +80,9 @@ pub(crate) fn specs(
         NodeSpec { log_path: log(&id), id, console: None, ports: Vec::new(), ..node.clone() }
     };
     let mut all: Vec<_> = for_faults.iter().map(|node| spec(node, Purpose::Fault)).collect();
+    for (node, output) in for_faults.iter().zip(outputs).filter(|_| !plan.setup.is_empty()) {
+        all.push(NodeSpec { console: Some(Arc::clone(output) as _), ..spec(node, Purpose::Setup) });
+    }
     for (own, node) in for_readiness.iter().zip(&plan.nodes) {
         all.push(spec(own, Purpose::Readiness));
         for (number, hook) in node.process.hooks().enumerate() {
@@ -150,10 +184,14 @@ pub struct Changes {
     pub joined: Vec<String>,
     /// The nodes that were upgraded, with their versions.
     pub versions: BTreeMap<String, String>,
+    /// What the steps of the setup have kept.
+    pub kept: BTreeMap<String, String>,
     /// Whether any of these differs from the plan.
     pub are_new: bool,
     /// Whether an `undo` has not succeeded.
     pub is_stuck: bool,
+    /// Whether all steps of the setup have been performed.
+    pub is_set_up: bool,
 }
 
 impl Situations {
@@ -167,13 +205,14 @@ impl Situations {
         self.0.lock()
     }
 
-    fn of_node(&self, node: &str) -> Situation {
+    pub(crate) fn of_node(&self, node: &str) -> Situation {
         let changes = self.changes();
         Situation {
             outside: changes.outside.clone(),
             has_joined: changes.joined.iter().any(|joined| joined == node),
             version: changes.versions.get(node).cloned().unwrap_or_default(),
             subject: None,
+            kept: changes.kept.clone(),
         }
     }
 

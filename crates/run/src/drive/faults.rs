@@ -2,6 +2,7 @@
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 use std::sync::mpsc::Sender;
 use std::time::{Duration, Instant};
 
@@ -16,6 +17,7 @@ use crate::start::client_ports;
 use crate::start::hooks;
 use crate::start::introduce::introduce;
 use crate::start::libraries;
+use crate::start::setup_steps;
 use crate::time_limit::{CpuAwareTimeout, Idleness};
 use checks::Capability;
 use clients::load::Prober;
@@ -74,16 +76,16 @@ impl RunContext {
                 Some(()) => client_ports::find(&self, place, until_open.is_over()).await,
                 None => Err("its `post-start` has not ended".to_owned()),
             };
+            let is_over = || !self.readiness.awaits(&node, pid) || time_limit.is_over();
+            let prepared = match prepared {
+                Ok(()) => setup_steps::after_start(&self, place, is_over).await,
+                unprepared => unprepared,
+            };
             let answer = match (&mut prober, &plan.ready) {
                 _ if prepared.is_err() => prepared,
                 (Some(prober), _) if self.may_be_asked(&node) => prober.ready().await,
                 (Some(_), _) => Err("it, or another node, has opened no port".to_owned()),
-                (None, Some(command)) => {
-                    self.ask_whether_ready(&node, command, || {
-                        !self.readiness.awaits(&node, pid) || time_limit.is_over()
-                    })
-                    .await
-                }
+                (None, Some(command)) => self.ask_whether_ready(&node, command, is_over).await,
                 (None, None) => Ok(()),
             };
             match answer {
@@ -103,6 +105,18 @@ impl RunContext {
             tokio::time::sleep(READY_POLL).await;
         }
         Err(last)
+    }
+
+    /// The same for a start under faults. These may keep a node from being ready, or from taking its steps, beyond any time limit.
+    async fn await_return(self: Arc<Self>, place: usize, node: String, pid: u32) {
+        // The others would get their first message twice.
+        let has_port = self.routing.is_none() && self.targets.library(place).is_none();
+        while Arc::clone(&self).await_ready(place, node.clone(), pid).await.is_err()
+            && has_port
+            && self.readiness.awaits(&node, pid)
+        {
+            tokio::time::sleep(COMMAND_PAUSE).await;
+        }
     }
 
     fn note_ready(&self, node: String, pid: u32, started: Instant) -> Result<(), String> {
@@ -228,7 +242,8 @@ impl World for RealWorld {
         let shared = &self.shared;
         if let Some((place, pid)) = shared.plan.place_of(node).zip(shared.cluster.pid(node)) {
             shared.readiness.started(node, pid);
-            shared.runtime.spawn(Arc::clone(shared).await_ready(place, node.to_owned(), pid));
+            shared.preparations[node].steps_done.store(0, Ordering::Relaxed);
+            shared.runtime.spawn(Arc::clone(shared).await_return(place, node.to_owned(), pid));
         }
     }
 
@@ -250,7 +265,7 @@ impl World for RealWorld {
         let start = move || {
             let started = shared.start(&id);
             if let (Ok(pid), Some(place)) = (&started, place) {
-                shared.runtime.spawn(Arc::clone(&shared).await_ready(place, id.clone(), *pid));
+                shared.runtime.spawn(Arc::clone(&shared).await_return(place, id.clone(), *pid));
             }
             drop(shared);
             // The nemesis waits for this message before it ends.

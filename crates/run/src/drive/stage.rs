@@ -15,7 +15,7 @@ use crate::context::RunContext;
 use crate::folder::Folder;
 use crate::options::Options;
 use crate::settle::{Depth, LastLook, written_keys};
-use crate::start::at;
+use crate::start::{at, setup_steps};
 use crate::time_limit::CpuAwareTimeout;
 use checks::Capability;
 use clients::load::{Extent, FinalOperations, LoadSpeed, Plan, Prober, Subscribers};
@@ -48,8 +48,6 @@ pub struct Stage<'a> {
     pub speed: &'a Arc<LoadSpeed>,
     /// Set to end the load, and with it the main phase.
     pub stop: &'a watch::Sender<bool>,
-    /// Whether a person controls the load.
-    pub(crate) is_controlled: bool,
     pub(crate) options: &'a Options,
     pub(crate) runtime: &'a Runtime,
     pub(crate) subscribers: Option<&'a Subscribers>,
@@ -119,6 +117,9 @@ impl Stage<'_> {
             }
             std::thread::sleep(WATCH_POLL);
         }
+        let doubts =
+            shared.readiness.waiting().into_iter().filter_map(|node| setup_steps::doubt(shared, &node));
+        doubts.for_each(|why| shared.record_doubt(why));
         true
     }
 
@@ -147,18 +148,8 @@ impl Stage<'_> {
         (shared.machines.can_repair(node) && !serves()).then_some(node)
     }
 
-    /// Ends every fault and waits until the replicas agree. Returns false if it was cut short.
-    ///
-    /// # Errors
-    /// Why the faults could not be lifted.
-    pub(crate) fn heal_and_settle(&self) -> Result<bool, String> {
-        self.shared.phase(Phase::Heal);
-        self.heal()?;
-        self.settle_after_heal()
-    }
-
-    /// The part of [`Stage::heal_and_settle`] that follows [`Stage::heal`].
-    pub(crate) fn settle_after_heal(&self) -> Result<bool, String> {
+    /// Waits until the replicas agree. `goes_on`: the load may continue afterwards. Returns false if it was cut short.
+    pub(crate) fn settle_after_heal(&self, goes_on: bool) -> Result<bool, String> {
         let shared = self.shared;
         self.await_connections();
         if !shared.plan.offer.has(Capability::Processes) {
@@ -173,13 +164,13 @@ impl Stage<'_> {
             healed = Instant::now();
             is_whole = self.await_nodes();
         }
-        let is_settled = is_whole && self.settle(healed)?;
+        let is_settled = is_whole && self.settle(healed, goes_on)?;
         shared.plan.ids.iter().for_each(|node| shared.machines.record_reads(node, &shared.recorder));
         Ok(is_settled)
     }
 
     /// Performs the ending. Returns false if it was cut short.
-    fn settle(&self, healed: Instant) -> Result<bool, String> {
+    fn settle(&self, healed: Instant, goes_on: bool) -> Result<bool, String> {
         let (workload, failure) = (self.workload, Cell::new(Ok(())));
         self.traffic.borrow().abort();
         let restart = || {
@@ -195,7 +186,7 @@ impl Stage<'_> {
         let restarts = workload.ends_with_restart() && self.shared.machines.damaged().is_empty();
         let depth = match is_counted {
             true => Depth::Once,
-            false if self.is_controlled => Depth::Reads,
+            false if goes_on => Depth::Reads,
             false => Depth::Whole(restarts.then_some(&restart)),
         };
         let is_settled = self.last_look(depth, &|| self.is_cut_short()).perform(healed);
@@ -210,7 +201,8 @@ impl Stage<'_> {
     /// Settles as at the end of a run, then returns to the main phase. The load must be stopped. Returns the history
     /// after settling, which is that of a complete run.
     pub fn settle_meanwhile(&self) -> Result<History, String> {
-        let settled = self.heal_and_settle();
+        self.shared.phase(Phase::Heal);
+        let settled = self.heal().map_err(str::to_owned).and_then(|()| self.settle_after_heal(true));
         if settled == Ok(true) {
             self.shared.phase(Phase::Done);
         }

@@ -9,7 +9,7 @@ use std::sync::mpsc::{self, Sender};
 use parking_lot::Mutex;
 
 use crate::backend::Backend;
-use crate::drive::commands::{self, Commands, Purpose};
+use crate::drive::commands::{self, Commands, Purpose, StepOutput};
 use crate::drive::disks_and_clocks::{NodeMachines, note_on_reboots};
 use crate::folder::Folder;
 use crate::observe::assertions::{AssertionWatch, files, notes_on_unread};
@@ -22,7 +22,6 @@ use crate::prepare::plan::{ClusterPlan, JobPlan, NodePlan, ProcessPlan};
 use crate::prepare::provision;
 use crate::start::jobs::Jobs;
 use crate::start::libraries::LibraryConsole;
-use crate::start::setup_steps;
 use crate::start::started::SetupError;
 use clients::client::Console;
 use clients::load::Targets;
@@ -95,10 +94,11 @@ impl Surroundings<'_> {
     }
 }
 
-/// The nodes and the steps of the setup, ready to be started.
+/// The nodes and their commands, ready to be started.
 pub(crate) struct Nodes {
     pub cluster: Cluster,
     pub commands: Option<Box<dyn Commands>>,
+    pub outputs: Vec<Arc<StepOutput>>,
     pub jobs: Option<Jobs>,
     pub machines: NodeMachines,
     pub hosts: Hosts,
@@ -152,16 +152,11 @@ pub(crate) fn prepare(
         None => around.asserting(&files::commands(&spec.id), spec.clone()),
     });
     let beside = beside.collect::<Result<Vec<_>, _>>()?;
-    let steps = plan.setup.iter().enumerate().map(|(number, step)| NodeSpec {
-        id: setup_steps::name(number),
-        argv: step.argv.clone(),
-        log_path: around.log(&format!("setup-{}", number + 1)),
-        console: None,
-        ..if step.is_request { outside_its_image(&specs[step.node]) } else { beside[step.node].clone() }
-    });
-    let mut all: Vec<NodeSpec> = steps.collect();
-    let commands =
-        plan.later.as_ref().map(|_| commands::specs(plan, &beside, &specs, |name| around.log(name)));
+    let outputs = Vec::from_iter(plan.nodes.iter().map(|_| Arc::default()));
+    let commands = plan
+        .later
+        .as_ref()
+        .map(|_| commands::specs(plan, (&beside, &outputs), &specs, |name| around.log(name)));
     let commands = commands.map(|specs| around.backend.commands(around.launch(), specs, &plan.nodes));
     let commands = commands.transpose().map_err(SetupError::harness)?;
     for spec in &mut specs {
@@ -174,11 +169,10 @@ pub(crate) fn prepare(
     notes.extend(hosts.notes(&shared.concat()));
     notes.extend(note_on_reboots(plan, &specs));
     notes.extend(notes_on_unread(&plan.nodes));
-    all.extend(specs);
     let cluster =
-        around.backend.launch(around.launch(), all, &plan.nodes, events).map_err(SetupError::harness)?;
+        around.backend.launch(around.launch(), specs, &plan.nodes, events).map_err(SetupError::harness)?;
     plan.nodes.iter().for_each(|node| forbidden::watch_output(node, &cluster, around.recorder));
-    Ok(Nodes { cluster, commands, jobs, machines, hosts, notes })
+    Ok(Nodes { cluster, commands, outputs, jobs, machines, hosts, notes })
 }
 
 fn prepare_jobs(around: &Surroundings<'_>, hosts: &mut Hosts) -> io::Result<Option<Jobs>> {

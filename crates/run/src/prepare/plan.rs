@@ -5,6 +5,7 @@
 use std::collections::BTreeMap;
 use std::net::{Ipv4Addr, SocketAddr};
 use std::path::PathBuf;
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use crate::folder::Folder;
@@ -18,8 +19,8 @@ use workload::fault::files::FileChange;
 use workload::fault::roster::Roster;
 use workload::fault::{CLIENTS, Demand, Traced};
 use workload::{
-    Action, ClusterSpec, Container, Hook, Job, NodeFacts, PeerFacts, Restart, Workload, render_command,
-    render_job, render_node, render_setup,
+    ClusterSpec, Container, Hook, Job, NodeFacts, PeerFacts, Restart, SetupStep, Workload, render_command,
+    render_job, render_node,
 };
 
 /// The address on which nodes listen that have no network of their own.
@@ -67,7 +68,7 @@ pub struct ClusterPlan {
     pub with_clients: usize,
     /// What is needed to render a node's templates again, if that or a command of the user may be asked for.
     pub later: Option<(Workload, Vec<NodeFacts>)>,
-    pub setup: Vec<StepPlan>,
+    pub setup: Vec<SetupStep>,
     pub jobs: Vec<JobPlan>,
     pub program: Option<ProgramPlan>,
     /// As in [`Addresses::hosts`], and again for each further name of a node.
@@ -181,22 +182,12 @@ impl Confinement {
     }
 }
 
-/// A step of `[[setup]]`.
-#[derive(Debug)]
-pub struct StepPlan {
-    /// The index of the node in whose environment it runs.
-    pub node: usize,
-    pub argv: Vec<String>,
-    /// The step as it was written, such as `POST /join`.
-    pub label: String,
-    /// Whether the command is the harness, which no image has.
-    pub is_request: bool,
-}
-
 /// The client program.
 #[derive(Debug)]
 pub struct ProgramPlan {
     pub process: ProcessPlan,
+    /// Its command line with what the steps of the setup have kept, once they have.
+    pub later_argv: Arc<OnceLock<Vec<String>>>,
     /// The number of its processes.
     pub count: usize,
     /// The nodes, with the addresses of the links from the clients.
@@ -275,20 +266,6 @@ impl ClusterPlan {
             nodes.push(node);
             all_facts.push(facts);
         }
-        let mut setup = Vec::new();
-        for step in &workload.setup {
-            let argv = render_setup(workload, step, &all_facts[step.node]).map_err(|error| error.message)?;
-            let label = match &step.action {
-                Action::Run(command) => command.clone(),
-                Action::Request { method, path, .. } => format!("{method} {path}"),
-            };
-            setup.push(StepPlan {
-                node: step.node,
-                argv,
-                label,
-                is_request: matches!(step.action, Action::Request { .. }),
-            });
-        }
         let mut hosts = addresses.hosts.clone();
         let specs = workload.layout().of_nodes().chain(workload.jobs.iter().map(|job| &job.spec));
         for (spec, (id, address)) in specs.zip(&addresses.hosts) {
@@ -305,7 +282,7 @@ impl ClusterPlan {
             with_clients: roster.with_clients,
             later: needs_operator(workload).then(|| (workload.clone(), all_facts)),
             nodes,
-            setup,
+            setup: workload.setup.clone(),
             jobs: jobs.collect::<Result<_, _>>()?,
             program: program(workload, folder, addresses)?,
             hosts,
@@ -323,6 +300,7 @@ fn needs_operator(workload: &Workload) -> bool {
     let Roster { members, versions, commands, .. } = &workload.roster;
     workload.fault_kinds().any(|kind| Maintenance::of(kind).is_some())
         || !(members.spare.is_empty() && versions.is_empty() && commands.is_empty())
+        || !workload.setup.is_empty()
         || members.join.is_some()
         || members.leave.is_some()
         || workload.needs.as_ref().is_some_and(|needs| needs.check.is_some())
@@ -517,6 +495,7 @@ fn program(
         clients::load::Plan::new(load, workload.seed, workload.roster.with_clients).count_subscribers();
     Ok(Some(ProgramPlan {
         process,
+        later_argv: Arc::default(),
         count: if program.shared { 1 } else { load.clients as usize + probers + watchers as usize },
         nodes: peers(workload, CLIENTS, workload.roster.replicas(), addresses)?.0,
         clients: load.clients,

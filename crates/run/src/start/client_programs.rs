@@ -4,7 +4,7 @@
 //! system under test.
 
 use std::io::{PipeReader, PipeWriter};
-use std::sync::{Arc, Weak, mpsc};
+use std::sync::{Arc, OnceLock, Weak, mpsc};
 use std::time::{Duration, Instant};
 
 use tokio::runtime::Handle;
@@ -56,6 +56,7 @@ pub(crate) fn prepare(
         cluster: cluster.map_err(SetupError::harness)?,
         assertions: Arc::downgrade(around.assertions),
         links,
+        later_argv: Arc::clone(&program.later_argv),
         _hosts: hosts,
     });
 
@@ -129,6 +130,7 @@ struct ClusterLauncher {
     assertions: Weak<AssertionWatch>,
     /// From the clients to each node; none if messages do not pass through the harness.
     links: Vec<LinkMeter>,
+    later_argv: Arc<OnceLock<Vec<String>>>,
     /// The private files; dropped after the processes.
     _hosts: Hosts,
 }
@@ -137,6 +139,11 @@ impl Launcher for ClusterLauncher {
     fn start(&self, number: usize) -> Result<(PipeWriter, PipeReader), String> {
         if let Some(assertions) = self.assertions.upgrade() {
             assertions.before_start(&files::client(number));
+        }
+        if let Some(argv) = self.later_argv.get() {
+            self.cluster
+                .invoke_as(&name(number), argv.clone(), Default::default(), &[])
+                .map_err(|error| error.to_string())?;
         }
         self.cluster.start_piped(&name(number)).map_err(|error| match error {
             ClusterError::Start { command, error, .. } => format!("`{command}`: {error}"),

@@ -7,7 +7,7 @@ use std::time::Duration;
 use tokio::runtime::Handle;
 
 use crate::backend;
-use crate::context::{Readiness, RunContext};
+use crate::context::{Preparation, Readiness, RunContext};
 use crate::drive::commands::Situations;
 use crate::drive::operator;
 use crate::drive::outages::Outages;
@@ -253,7 +253,7 @@ fn assemble(
         progress.event(&RunEvent::Phase(Phase::Setup));
     }
     let (outbox, events) = mpsc::channel();
-    let Nodes { cluster, commands, jobs, machines, hosts, mut notes } =
+    let Nodes { cluster, commands, outputs, jobs, machines, hosts, mut notes } =
         nodes::prepare(&around, &targets, outbox)?;
     cluster.open_links_of(&network);
     notes.extend(network.without_relay().map(|why| {
@@ -267,7 +267,11 @@ fn assemble(
     }
     let shared = Arc::new(RunContext {
         situations: Situations::of(&plan),
-        preparations: ids.iter().map(|id| (id.clone(), Default::default())).collect(),
+        preparations: ids
+            .iter()
+            .cloned()
+            .zip(outputs.into_iter().map(|output| Preparation { output, ..Default::default() }))
+            .collect(),
         jobs,
         plan,
         assertions,
@@ -358,11 +362,10 @@ fn check_open_files_limit(workload: &Workload) -> Result<(), SetupError> {
 }
 
 fn protocol(workload: &Workload) -> Result<Arc<Protocol>, SetupError> {
-    let base = workload.file.parent().map(PathBuf::from).unwrap_or_default();
     match workload.client.program_protocol(&workload.load) {
         Some(protocol) => Ok(protocol),
         None => {
-            let protocol = Protocol::load(&workload.client.protocol, &base).map_err(SetupError::harness)?;
+            let protocol = workload.load_protocol().map_err(SetupError::harness)?;
             protocol.for_load(workload.load.kind).map(Arc::new).map_err(|(what, _)| SetupError::harness(what))
         }
     }

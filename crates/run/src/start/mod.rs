@@ -10,6 +10,7 @@ pub(crate) mod hooks;
 pub(crate) mod introduce;
 pub(crate) mod job_start;
 pub(crate) mod jobs;
+mod kept;
 pub mod launch;
 pub mod libraries;
 pub(crate) mod readiness;

@@ -19,6 +19,7 @@ use checks::Capability;
 use cluster::NodeState;
 use reports::results::Failure;
 use workload::fault::reads::WatchedStart;
+use workload::{SetupStep, StepTime};
 
 /// How often the nodes' ports and processes are checked.
 const POLL: Duration = Duration::from_millis(2);
@@ -74,8 +75,8 @@ fn await_answer(System { shared, runtime, .. }: &System, nodes: &mut Nodes, plac
     nodes.entry(place).or_default().ready = Some(runtime.spawn(ready));
 }
 
-/// Starts every node, waits until each has answered, and carries out the steps of the setup. If some still only
-/// listen after half of `ready-within`, the steps come before their answers. Returns notes for the report.
+/// Starts every node, waits until each has answered, and carries out each step of the setup at its time. If some nodes still only
+/// listen after half of `ready-within`, no step waits longer for their answers. Returns notes for the report.
 ///
 /// # Errors
 /// A node ends or does not answer in time, or a step fails.
@@ -85,14 +86,22 @@ pub(crate) fn bring_up(options: &Options, system: &System) -> Result<Vec<String>
         return at::join(system).map(|note| vec![note]).map_err(SetupError::System);
     }
     let (mut supervisor, mut nodes, mut notes) = (Supervisor::new(system), Nodes::new(), Vec::new());
-    let mut steps_are_due = !shared.plan.setup.is_empty();
+    let mut steps_done = 0;
     // Some systems answer only after the steps, and need the rest of the time for that.
     let wait_for_answers = CpuAwareTimeout::new(shared.ready_within / 2, shared, ids);
     let is_watched =
         |place: &usize| shared.plan.nodes[*place].may_be_damaged && shared.plan.nodes[*place].has_disk;
     let mut to_watch: Vec<usize> = (0..shared.plan.nodes.len()).filter(is_watched).collect();
     while !options.interrupt.asked() {
+        let step = shared.plan.setup.get(steps_done);
+        let can_take_it = |step: &SetupStep| {
+            let own = step.nodes.iter().filter(|place| !shared.plan.nodes[**place].is_spare);
+            nodes.keys().chain(own).all(|place| setup_steps::can_take_steps(shared, *place))
+        };
+        let is_early = step.is_some_and(|step| step.when != StepTime::Ready && can_take_it(step));
         let started = supervisor.advance().map_err(|why| failed(shared, &nodes, failure(shared, why)))?;
+        // If all listened and none was started then, the rest cannot start before some are ready.
+        let is_early = is_early && started.is_empty();
         for Started { place, pid, after } in started {
             await_answer(system, &mut nodes, place, pid);
             let note = after.map(|(Ended { node, .. }, why)| {
@@ -107,9 +116,11 @@ pub(crate) fn bring_up(options: &Options, system: &System) -> Result<Vec<String>
         if all_answered && let Some(place) = to_watch.pop() {
             let note = watch_a_start(system, &mut supervisor, &mut nodes, place);
             notes.extend(note.map_err(|why| SetupError::System(failure(shared, why)))?);
-        } else if steps_are_due && (all_answered || wait_for_answers.is_over() && all_listen()) {
-            setup_steps::carry_out(options, system)?;
-            steps_are_due = false;
+        } else if step.is_some()
+            && (is_early && all_run || all_answered || wait_for_answers.is_over() && all_listen())
+        {
+            setup_steps::carry_out(options, system, steps_done..steps_done + 1)?;
+            steps_done += 1;
             // A restart might undo them.
             to_watch.clear();
         } else if all_answered {

@@ -44,6 +44,8 @@ impl Subject {
         let load = &workload.load;
         workload.roster.len() == 1
             && workload.client.maelstrom.is_none()
+            // Each recovery would need the steps of the recorded life.
+            && workload.setup.iter().all(|step| step.keep.is_empty() && step.when != workload::StepTime::EveryStart)
             && load.subscribers == 0
             && (load.kind.catch_up.is_none() || load.kind.has_transactions())
             && load.kind.replica != Replica::Deliveries

@@ -309,6 +309,7 @@ impl<W: World> Nemesis<W> {
                     self.heal(epoch.elapsed());
                     self.healing = Some(done);
                 }
+                Some(Message::Ping(reply)) => _ = reply.send(()),
                 Some(Message::Leave) => leaving = true,
                 None => return (self.ineffective, self.world),
             }

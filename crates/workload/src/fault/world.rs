@@ -207,6 +207,8 @@ pub enum Message {
     Restart,
     /// Lift all faults, restart all nodes that are down, and reply when they have started.
     Heal(Sender<()>),
+    /// Reply. What was recorded before has then been carried out too.
+    Ping(Sender<()>),
     /// End the nemesis's thread.
     Leave,
 }

@@ -7,10 +7,12 @@ use std::time::Duration;
 
 use serde_json::Value as Json;
 
-use super::{program, with_either};
+use super::with_either;
+use crate::layout::for_protocol;
+use crate::render::render_client;
 use crate::{ClientProgram, ClientSpec};
 use clients::client::program::JSON_LINES;
-use clients::client::{Protocol, maelstrom, protocol::BUILT_IN};
+use clients::client::{Protocol, Variables, maelstrom, protocol::BUILT_IN};
 use config::types::{duration, text, truth, whole};
 use config::units::{HOUR, MS, SECOND};
 use config::{Field, Keys, Section, built_in, did_you_mean, keys};
@@ -50,6 +52,7 @@ pub(crate) fn schema() -> Json {
 pub(crate) fn client(
     section: &Section<'_>,
     vars: Option<&BTreeMap<String, String>>,
+    kept: &[String],
 ) -> Option<(ClientSpec, Option<Arc<Protocol>>)> {
     let ClientKeys { shared, failover, ready, timeout, max_in_flight, version, probe } =
         ClientKeys::read_leniently(section)?;
@@ -67,8 +70,16 @@ pub(crate) fn client(
             let expected = format!("expected one of them: `--unset client.{key}` removes this one");
             section.reject(key, "does not go with `client.command`", expected);
         }
-        let (argv, built_in) = program::words(&command, vars?)?;
-        spec.program = Some(ClientProgram { argv, built_in, shared, failover, ready });
+        let (text, unset) = (command.text()?, kept.iter().map(|name| (name.clone(), String::new())));
+        let rendered = render_client(text, command.sink.folder, vars?, unset);
+        let (argv, built_in) = rendered.map_err(|error| command.fail(error.message, error.hint)).ok()?;
+        let used = crate::template::variables(text).unwrap_or_default();
+        if let Some(name) = kept.iter().find(|name| ready && used.contains(name)) {
+            let title = format!("starts the program before [[setup]] has kept `{name}`");
+            section.reject("ready", title, "expected a `ready` command in [cluster] instead");
+        }
+        spec.program =
+            Some(ClientProgram { command: text.to_owned(), argv, built_in, shared, failover, ready });
         return Some((spec, None));
     }
     for key in ["shared", "failover", "ready"] {
@@ -88,7 +99,7 @@ pub(crate) fn client(
         section.reject("version", "has no meaning in the protocol json-lines", expected);
         return Some((spec, None));
     }
-    let (name, protocol) = protocol(&field)?;
+    let (name, protocol) = protocol(&field, for_protocol(vars?, kept))?;
     if let (Some(field), false) = (section.field("probe"), protocol.has("status")) {
         let title =
             format!("needs a status request, which the protocol {:?} does not define", protocol.name());
@@ -129,7 +140,7 @@ pub(crate) fn stand_in(protocol: &str, workload_dir: &Path) -> Option<&'static s
     built_in::instead_of(&path)?.0.strip_prefix(built_in::PROTOCOLS)
 }
 
-fn protocol(field: &Field<'_>) -> Option<(String, Arc<Protocol>)> {
+fn protocol(field: &Field<'_>, variables: Variables) -> Option<(String, Arc<Protocol>)> {
     let (name, workload_dir) = (field.text()?, field.sink.folder);
     let name = stand_in(name, workload_dir).unwrap_or(name);
     let is_path = Protocol::is_path(name);
@@ -144,7 +155,7 @@ fn protocol(field: &Field<'_>) -> Option<(String, Arc<Protocol>)> {
         let fallback = format!("expected {} or the path of a protocol file", names.join(", "));
         return field.refuse(title, did_you_mean(name, names, &fallback));
     }
-    match Protocol::load(name, workload_dir) {
+    match Protocol::load_with(name, workload_dir, variables) {
         Ok(protocol) => Some((name.to_owned(), protocol)),
         Err(problems) => {
             let title = match problems.list.len() {

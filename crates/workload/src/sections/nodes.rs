@@ -31,7 +31,7 @@ pub(crate) struct Nodes {
 pub(crate) fn nodes<'a>(
     (top, root): (&Section<'a>, &'a Table),
     section: &Section<'a>,
-    vars: Option<&BTreeMap<String, String>>,
+    (vars, kept): (Option<&BTreeMap<String, String>>, &[String]),
     file: &Path,
 ) -> Nodes {
     let ids = cluster::nodes(section);
@@ -118,6 +118,7 @@ pub(crate) fn nodes<'a>(
             roster: &roster,
             vars,
             versions: &versions,
+            kept,
             file,
         };
         let has_client_program = root.table("client").is_some_and(|client| {
@@ -145,9 +146,7 @@ pub(crate) fn nodes<'a>(
         }
         trial.commands(top);
         let is_installed = trial.is_installed && cluster.outside.is_none();
-        steps = top
-            .field("setup")
-            .and_then(|field| field.each_table(|item| setup::step(item, &layout, is_installed)));
+        steps = top.field("setup").and_then(|field| setup::steps(&field, &layout, is_installed));
         let needs_networks = !groups.is_empty() || layout.of_nodes().any(|spec| !spec.fixed_ports.is_empty());
         if let Some(field) = section.field("host-network").filter(|_| cluster.host_network && needs_networks)
         {

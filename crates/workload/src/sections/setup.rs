@@ -1,9 +1,13 @@
-//! `[[setup]]`: steps performed once, when all nodes are ready and before the load starts.
+//! `[[setup]]`: steps that are performed before the load, and after each start of a node.
 
-use crate::render::{check_program, render_step};
-use crate::{Action, Layout, SetupStep};
-use config::types::text;
-use config::{Field, Keys, did_you_mean, keys, list};
+use super::{by_any_name, by_identifier, is_identifier};
+use crate::layout::Layout;
+use crate::render::{check_program, render_command, render_request};
+use crate::step::{Action, SetupStep, StepTime};
+use crate::template::{self, NODE_NAMES, TemplateError};
+use clients::client::steps::{Selector, StepRequest};
+use config::types::{by_hand, one_of, text};
+use config::{Field, Keys, Section, Table, Val, did_you_mean, keys, list};
 
 keys! {
     pub(crate) struct StepKeys in "[[setup]]" {
@@ -11,33 +15,105 @@ keys! {
         "run" = text();
         /// an HTTP request to the node: method and path, a template
         "request" = text();
+        /// the headers of the request: templates
+        "headers" = by_hand(|| by_any_name(text().schema()));
         /// the body of the request, a template
         "body" body: Option<String> = text();
-        /// the node that runs the command or receives the request (default: the first)
+        /// the node that runs the command or receives the request, a group, or `all` (default: the first)
         "node" = text();
+        /// once all nodes are ready; once they listen; or then, and again after every start of its node (default: ready)
+        "when" when: StepTime = one_of(&StepTime::ALL).or_empty();
+        /// variables for later templates, each with a selector for the output: `{ token = "/auth/token" }`; `""` is all of it
+        "keep" = by_hand(|| by_identifier(text().schema()));
     }
 }
 
-/// Reads one `[[setup]]`, and validates it by rendering it with example values. `is_installed`: whether its program must be
-/// found now.
-pub(crate) fn step(item: &Field<'_>, layout: &Layout<'_>, is_installed: bool) -> Option<SetupStep> {
-    let section = StepKeys::open(item)?;
-    let node = match section.field("node") {
-        Some(field) => node(&field, layout.roster)?,
-        None => 0,
-    };
-    let StepKeys { body } = StepKeys::read(&section)?;
-    let (field, action) = match (section.field("run"), section.field("request"), body) {
-        (Some(run), None, None) => {
-            let command = run.text()?.to_owned();
-            (run, Action::Run(command))
+/// The variables that the steps of the document keep. Templates that are read before the steps may use them.
+pub(crate) fn kept_names(root: &Table) -> Vec<String> {
+    let Some(Val::List(steps)) = root.get("setup").map(|entry| &entry.node.val) else { return Vec::new() };
+    let tables = steps
+        .iter()
+        .filter_map(|step| if let Val::Table(step) = &step.val { step.table("keep") } else { None });
+    tables.flat_map(|table| &table.entries).map(|entry| entry.key.clone()).collect()
+}
+
+/// Reads the steps, and validates them by rendering them with example values. `is_installed`: whether their programs must be found now.
+pub(crate) fn steps(field: &Field<'_>, layout: &Layout<'_>, is_installed: bool) -> Option<Vec<SetupStep>> {
+    let mut kept = Vec::new();
+    field.each_table(|item| {
+        let (section, earlier) = (StepKeys::open(item)?, kept.len());
+        let keep = section.field("keep").map_or(Some(Vec::new()), |field| keep(&field, layout, &mut kept));
+        let StepKeys { body, when } = StepKeys::read(&section)?;
+        let nodes = section.field("node").map_or(Some(vec![0]), |field| nodes(&field, layout))?;
+        if nodes.len() > 1 || when == StepTime::EveryStart {
+            section.reject(
+                "keep",
+                "would get several values",
+                "expected a step that is performed once, at one node",
+            );
         }
-        (None, Some(request), body) => {
-            let Some((method, path)) = request.text()?.split_once(' ') else {
+        let (field, action) = action(&section, body)?;
+        let mut used =
+            action.templates().into_iter().flat_map(|text| template::variables(text).unwrap_or_default());
+        if let Some(name) = used.find(|name| layout.kept.contains(name) && !kept[..earlier].contains(name)) {
+            return field.refuse(
+                format!("uses `{name}`, which no earlier step keeps"),
+                "expected this step after that one",
+            );
+        }
+        for place in nodes.iter().copied() {
+            let (node, now) = ((place, &layout.example_facts(place)), layout.first_situation());
+            let argv = match &action {
+                Action::Run(command) => render_command(layout, command, node, &now),
+                Action::Request(request) => render_request(layout, request, node, &now).map(|_| Vec::new()),
+            };
+            let argv = argv
+                .map_err(|error| culprit(&section, &field, &error).fail(error.message, error.hint))
+                .ok()?;
+            if let Some(Err(error)) =
+                argv.first().filter(|_| is_installed).map(|word| check_program(layout, place, word))
+            {
+                field.fail_to_run(error.word, error.message, error.hint);
+                return None;
+            }
+        }
+        Some(SetupStep { nodes, action, when, keep: keep? })
+    })
+}
+
+/// The key of a step that has the variable which `error` names, or else `field`.
+fn culprit<'a>(section: &Section<'a>, field: &Field<'a>, error: &TemplateError) -> Field<'a> {
+    let headers = section.field("headers").and_then(|table| table.entries("a table")).into_iter().flatten();
+    let uses_it = |part: &Field<'_>| {
+        let used = part.text().and_then(|text| template::variables(text).ok()).unwrap_or_default();
+        used.iter().any(|name| error.message.contains(&format!("`{name}`")))
+    };
+    headers
+        .map(|(_, value)| value)
+        .chain(section.field("body"))
+        .find(uses_it)
+        .unwrap_or_else(|| field.clone())
+}
+
+/// With the field that has it.
+fn action<'a>(section: &Section<'a>, body: Option<String>) -> Option<(Field<'a>, Action)> {
+    match (section.field("run"), section.field("request"), section.field("headers")) {
+        (Some(run), None, None) if body.is_none() => {
+            let command = run.text()?.to_owned();
+            Some((run, Action::Run(command)))
+        }
+        (None, Some(request), headers) => {
+            let words = request
+                .text()?
+                .split_once(' ')
+                .map(|(method, path)| (method.to_owned(), path.trim().to_owned()));
+            let Some((method, path)) = words else {
                 return request.refuse("has no path", "expected a method and a path, such as \"POST /join\"");
             };
-            let action = Action::Request { method: method.to_owned(), path: path.trim().to_owned(), body };
-            (request, action)
+            let header = |_, field: &Field<'_>| field.text().map(str::to_owned);
+            let headers =
+                headers.map_or(Some(Vec::new()), |field| field.each_entry("a table of headers", header))?;
+            Some((request, Action::Request(StepRequest { method, path, headers, body })))
         }
         _ => {
             // An unknown key was reported already and is the likely cause.
@@ -45,21 +121,38 @@ pub(crate) fn step(item: &Field<'_>, layout: &Layout<'_>, is_installed: bool) ->
                 let expected = "expected either `run` or `request`, with its `body`";
                 section.fail("this [[setup]] is not exactly one step", expected, None);
             }
-            return None;
+            None
+        }
+    }
+}
+
+/// Adds the names to those that are `kept`.
+fn keep(field: &Field<'_>, layout: &Layout<'_>, kept: &mut Vec<String>) -> Option<Vec<(String, Selector)>> {
+    let variable = |(entry, selector): &(&config::Entry, Field<'_>)| {
+        let name = &entry.key;
+        let is_taken = kept.contains(name) || layout.vars.contains_key(name) || NODE_NAMES.contains(&&**name);
+        kept.push(name.clone());
+        match is_identifier(name) && !is_taken && !["key", "value"].contains(&&**name) {
+            true => Some((name.clone(), Selector::decode(selector)?)),
+            false => selector.refuse(
+                "cannot be a new variable",
+                "expected a name of letters, digits and _ that no other has",
+            ),
         }
     };
-    let step = SetupStep { node, action };
-    let argv = render_step(layout, &step, &layout.example_facts(node));
-    let argv = argv.map_err(|error| field.fail(error.message, error.hint)).ok()?;
-    // The harness itself sends a request, from outside an image.
-    if is_installed
-        && matches!(step.action, Action::Run(_))
-        && let Err(error) = check_program(layout, node, &argv[0])
-    {
-        field.fail_to_run(error.word, error.message, error.hint);
-        return None;
+    Vec::from_iter(field.entries("a table such as { token = \"/auth/token\" }")?.iter().map(variable))
+        .into_iter()
+        .collect()
+}
+
+/// The indexes of the nodes that `field` names: one, those of a group, or all.
+fn nodes(field: &Field<'_>, layout: &Layout<'_>) -> Option<Vec<usize>> {
+    let (name, roster) = (field.text()?, layout.roster);
+    let several = if name == "all" { Some(&roster[..]) } else { roster.group(name) };
+    match several.filter(|_| roster.iter().all(|id| id != name)) {
+        Some(ids) => Some((0..roster.len()).filter(|place| ids.contains(&roster[*place])).collect()),
+        None => node(field, roster).map(|place| vec![place]),
     }
-    Some(step)
 }
 
 /// The index of the node that `field` names.

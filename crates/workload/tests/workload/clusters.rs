@@ -73,8 +73,13 @@ fn templates_know_their_group_the_members_and_their_version() {
     let first = workload.layout().first_situation();
     assert_eq!(command(&workload, 0, &first), "old False A,B,C 3 80");
     assert_eq!(command(&workload, 5, &first), "1 s1,s3 4");
-    let later =
-        Situation { outside: vec!["B".into()], has_joined: true, version: "v2".into(), subject: None };
+    let later = Situation {
+        kept: Default::default(),
+        outside: vec!["B".into()],
+        has_joined: true,
+        version: "v2".into(),
+        subject: None,
+    };
     assert_eq!(command(&workload, 3, &later), "new True A,C,D 3 80");
 }
 

@@ -1,11 +1,10 @@
-//! The tables of keys and of faults in `docs/reference/`, generated from their definitions. `UPDATE_DOCS=1` rewrites them.
+//! The table of keys in `docs/reference/`, generated from their definitions, and that of faults. `UPDATE_DOCS=1` rewrites the first.
 
 use std::fmt::Write as _;
 
 use config::types::duration_schema;
 use serde_json::Value as Json;
-use workload::fault::kinds::{Draw, FAULTS, FaultKind};
-use workload::fault::roster::Roster;
+use workload::fault::kinds::FAULTS;
 use workload::fault::target::Target;
 use workload::schema::schema;
 
@@ -198,20 +197,12 @@ fn the_manual_has_every_key_of_the_schema() {
     });
 }
 
-/// A new kind gets a row with what `[chaos]` draws of it. Rows that are there may be improved by hand.
 #[test]
 fn the_manual_has_every_kind_of_fault() {
-    is_complete("faults.md", |page| {
-        let row_of = |name| page.find(&format!("\n| `{name}` |"));
-        let first = row_of(FAULTS[0].name).unwrap();
-        let (table, rest) = page.split_at(first + page[first..].find("\n\n").unwrap());
-        let row = |kind: &&FaultKind| {
-            let (name, roster) = (kind.name, Roster::of(&["A", "B", "C"].map(str::to_owned)));
-            let mut draw = Draw::new(&roster, histories::seed::Rng::new(1, name));
-            let value = (kind.draw)(&mut draw, Target::One).expand(&mut draw).value;
-            format!("\n| `{name}` | `{name} = {value}` | {} |", kind.about)
-        };
-        let added: String = FAULTS.iter().filter(|kind| row_of(kind.name).is_none()).map(row).collect();
-        format!("{table}{added}{rest}")
-    });
+    let page = std::fs::read_to_string(crate::root().join("docs/reference/faults.md")).unwrap();
+    let examples =
+        String::from_iter(page.lines().filter_map(|row| row.strip_prefix('|')?.split(" | ").next()));
+    let is_named =
+        |name: &str| ["`", " = "].iter().any(|after| examples.contains(&format!("`{name}{after}")));
+    assert_eq!(FAULTS.iter().map(|kind| kind.name).find(|name| !is_named(name)), None);
 }

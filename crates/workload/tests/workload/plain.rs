@@ -81,7 +81,8 @@ fn every_shipped_workload_can_be_written_plainly() {
             table.entry("cluster").or_insert_with(|| toml::Table::new().into()).as_table_mut().unwrap();
         cluster.insert("command".to_owned(), "true".into());
         cluster.remove("files");
-        table.remove("setup");
+        let steps = table.get_mut("setup").and_then(toml::Value::as_array_mut);
+        steps.into_iter().for_each(|steps| steps.retain(|step| step.get("run").is_none()));
         for seed in 0..if table.contains_key("chaos") { 8 } else { 1 } {
             println!("{name}, seed {seed}");
             let workload = load(&table.to_string(), seed);

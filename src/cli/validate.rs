@@ -61,7 +61,7 @@ fn describe(file: &Path, overrides: &Overrides, with_schedule: bool) -> Result<S
         return Ok(ok(parse::read(file)?.summary()) + "\n");
     }
     if table.is_some_and(|table| Protocol::is_meant(|key| table.get(key).is_some())) {
-        return Ok(ok(Protocol::load(&file.display().to_string(), Path::new(""))?.summary()) + "\n");
+        return Ok(ok(describe_protocol(file)?) + "\n");
     }
     let Cells { axes, list } = Workload::load_cells(file, overrides)?;
     // Cells differ only in their variables, so checking one is enough.
@@ -141,4 +141,22 @@ fn schedule(workload: &Workload) -> String {
 
 fn seconds(time: Duration) -> String {
     format!("{:.3} s", time.as_secs_f64())
+}
+
+/// Only a workload says which variables there are. So any name is taken for one, unless it is close to a name of the protocol's own.
+fn describe_protocol(file: &Path) -> Result<String, config::Problems> {
+    let (source, _) = config::read(file)?;
+    let names =
+        source.text.split("{{").skip(1).filter_map(|rest| rest.split(['}', '|', '.']).next()).map(str::trim);
+    let names = histories::sorted(names.filter(|name| {
+        !["key", "value", "token"].contains(name)
+            && config::nearest(name, ["key", "value", "token"]).is_none()
+    }));
+    let variables = names.iter().map(|name| ((*name).to_owned(), Default::default())).collect();
+    let summary = Protocol::load_with(&file.display().to_string(), Path::new(""), variables)?.summary();
+    Ok(if names.is_empty() {
+        summary
+    } else {
+        format!("{summary}; its workload needs {}", config::list(&names, "and"))
+    })
 }

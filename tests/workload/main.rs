@@ -2,6 +2,7 @@
 
 mod built_in;
 mod commands;
+mod schemas;
 mod stored;
 #[path = "../common/workloads.rs"]
 #[expect(dead_code, reason = "other tests use the rest")]

@@ -4,7 +4,6 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use super::rubric::{ComposeRules, Rubric, RubricItem, SubmissionRules, Time};
-use clients::client::Protocol;
 use cluster::sandbox::Limits;
 use config::units::show_duration;
 use config::{Field, Keys, Problems, Section, Sink, Source, Table, Val, built_in, did_you_mean, list};
@@ -225,7 +224,7 @@ fn item(
     }
     let workload = std::path::absolute(&file).unwrap_or(file);
     let protocol = workload.parent().map(|beside| beside.join(&parsed.client.protocol));
-    let loaded = workload.parent().and_then(|beside| Protocol::load(&parsed.client.protocol, beside).ok());
+    let loaded = parsed.load_protocol().ok();
     let programs = rules.into_iter().flat_map(|rules| rules.programs.keys());
     let mut item = RubricItem {
         name,

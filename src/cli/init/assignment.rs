@@ -9,6 +9,7 @@ use super::start::tell;
 use crate::cli::exit::{Exit, usage};
 use crate::cli::overrides::show_errors;
 use crate::cli::run::print;
+use crate::cli::schema::Kind;
 use crate::cli::{EXIT_USAGE, EXIT_VALID};
 use config::{did_you_mean, list};
 use grade::assignment;
@@ -48,6 +49,13 @@ pub fn hand_out(folder: &Path, to: &Path, with_rubric: bool) -> Exit {
             }
         };
         tell(&path, copy())?;
+    }
+    for kind in [Kind::Workload, Kind::Part, Kind::Protocol]
+        .into_iter()
+        .filter(|kind| folder.join(kind.file()).is_file())
+    {
+        let path = to.join(kind.file());
+        tell(&path, output::file::create(&path, &kind.text()))?;
     }
     print("\nThis is what students get: it has no rubric, no references and no hidden items.");
     Ok(EXIT_VALID)

@@ -141,8 +141,7 @@ fn for_starter(name: &str, text: &str, bundled: &str) -> String {
         return lines.collect();
     }
     format!(
-        "# `harness run {name}` runs this file. After a change, `harness validate {name}` checks it.\n\
-         # `harness schema` describes every key.\n\n{}",
+        "# `harness run {name}` runs this file. After a change, `harness validate {name}` checks it.\n\n{}",
         lines.collect::<String>()
     )
 }

@@ -9,7 +9,7 @@ mod start;
 use std::path::{Path, PathBuf};
 
 use self::client::Language;
-use self::start::{NODE, Start, tell};
+use self::start::{NODE, Start, tell, with_schemas};
 use super::EXIT_VALID;
 use super::exit::Exit;
 use super::run::{command, print};
@@ -81,7 +81,7 @@ pub fn main(args: &InitArgs) -> Exit {
         }
     };
     let is_here = folder == Path::new(".");
-    for (file, text) in start.files {
+    for (file, text) in with_schemas(start.files) {
         let path = if is_here { file } else { folder.join(file) };
         tell(&path, output::file::create(&path, &text))?;
     }

@@ -1,1 +1,6 @@
-"""The command `harness` on macOS and Windows. `bin/` has its Linux binary for each processor."""
+"""Fault-injection tests from Python. `harness manual test-suites` describes them."""
+
+from fault_harness.cluster import Address, Cluster, Operation
+from fault_harness.process import HarnessError, Results, VerdictError, run
+
+__all__ = ["Address", "Cluster", "HarnessError", "Operation", "Results", "VerdictError", "run"]

@@ -5,17 +5,18 @@ use std::path::{Path, PathBuf};
 
 use clap::Args;
 
-use super::exit::{Exit, broken};
+use super::exit::{Exit, broken, usage};
 use super::isolation::IsolationArgs;
 use super::overrides::{OverrideArgs, show_assumed, show_errors};
 use super::run::{command, print};
-use super::{EXIT_USAGE, EXIT_VALID, listen};
+use super::{EXIT_INTERRUPTED, EXIT_USAGE, EXIT_VALID, listen};
 use checks::{Capability, counted};
-use lab::{self, TOURS, Tour};
+use lab::{self, ForTest, TOURS, Tour};
 use reports::problems;
 use reports::results::Results;
 use reports::style::Style;
 use reports::table;
+use reports::verdict::EXIT_INVALID;
 use run::engine::{Finished, INTERRUPTED};
 use run::options::Options;
 use workload::fault::Traced;
@@ -51,6 +52,10 @@ pub struct LabArgs {
     /// The folder for results
     #[arg(long, value_name = "DIR", default_value = super::run::DEFAULT_RESULTS)]
     results: PathBuf,
+    /// For a test suite: one run, whose verdict is the exit code. A line of JSON gives the addresses of the routes and of the nodes.
+    /// It is interrupted when standard input ends
+    #[arg(long, conflicts_with_all = ["tour", "host"])]
+    for_test: bool,
 }
 
 /// Runs `harness lab` until it is interrupted.
@@ -67,16 +72,25 @@ pub fn main(args: &LabArgs) -> Exit {
     };
     let Ok(first) = loaded.inspect_err(show_errors) else { return Ok(EXIT_USAGE) };
     let (cell, workload) = first.ok_or_else(|| broken("the workload has no cell"))?;
+    if let Some((name, _)) = cell.first().filter(|_| args.for_test) {
+        return Err(usage(format!(
+            "a test has one cluster, and the workload has a [matrix]; choose with --var {name}=…"
+        )));
+    }
     show_assumed(&workload);
     args.isolation.check(&workload)?;
     // Before this process enters a network of its own, where no browser could reach it.
     let server = listen::listen(args.host, args.port, lab::SITE)?;
     let url = server.url();
-    if !args.no_open {
+    let test = args.for_test.then(|| ForTest::listen(&workload, url.clone())).transpose().map_err(broken)?;
+    if !(args.no_open || args.for_test) {
         listen::open(&url);
     }
     let options = args.isolation.enter(workload.has_networks())?;
-    listen::announce(&url);
+    match args.for_test {
+        true => options.interrupt.follow_input().map_err(broken)?,
+        false => listen::announce(&url),
+    }
     let seed = workload.seed;
     // A debugger cannot attach to a traced program, so those of users are traced only on request.
     let everything = Traced::BOTH;
@@ -95,8 +109,8 @@ pub fn main(args: &LabArgs) -> Exit {
         words.extend(["--seed".to_owned(), seed.to_string()]);
         let options = Options {
             results: args.results.clone(),
-
-            rerun: command(words),
+            // Only the test repeats its run.
+            rerun: if args.for_test { String::new() } else { command(words) },
             cell: cell.clone(),
             ..options.clone()
         };
@@ -111,19 +125,25 @@ pub fn main(args: &LabArgs) -> Exit {
         let workload = Workload::parse(tour.workload(), Path::new(tour.name), &overrides).ok();
         others.extend(workload.map(|workload| setup(workload, &overrides)));
     }
-    let mut full_disk = None;
+    let (mut full_disk, mut code) = (None, EXIT_INTERRUPTED);
     let mut each = |finished: &Finished| {
-        show(finished);
+        show(finished, args.for_test);
+        let is_cut_short = finished.interrupted && finished.results.exit_code != EXIT_INVALID;
+        code = if is_cut_short { EXIT_INTERRUPTED } else { finished.results.exit_code };
         full_disk = finished.results.full_disk().map(str::to_owned).or(full_disk.take());
     };
-    lab::serve(setup(workload, &overrides), others, tour, server, &mut each).map_err(broken)?;
+    lab::serve(setup(workload, &overrides), others, tour, (server, test), &mut each).map_err(broken)?;
+    if args.for_test {
+        return Ok(code);
+    }
     print("\nThe lab has ended.");
     full_disk.map_or(Ok(EXIT_VALID), |why| Err(broken(why)))
 }
 
-fn show(finished: &Finished) {
+fn show(finished: &Finished, is_for_test: bool) {
     let (results, style) = (&finished.results, Style::stdout());
-    print(&if finished.interrupted { left(results, &style) } else { table::render(results, &style, false) });
+    let is_left = finished.interrupted && !is_for_test;
+    print(&if is_left { left(results, &style) } else { table::render(results, &style, false) });
 }
 
 /// What a session leaves that was ended with Ctrl-C. That is the usual way out and no failure, so there is no verdict,

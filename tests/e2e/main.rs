@@ -71,6 +71,7 @@ mod simulated;
 mod starters;
 mod support;
 mod systems;
+mod test_suites;
 mod tutorials;
 mod watches;
 mod wheels;

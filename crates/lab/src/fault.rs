@@ -16,8 +16,11 @@ pub(super) struct ManualFault {
     pub f: &'static str,
     /// Request time, since the start of the main phase.
     pub at: Duration,
+    pub has_begun: bool,
     /// When it ended; `None`: still active.
     pub ended: Option<Duration>,
+    /// Whether it has ended without an effect.
+    pub did_nothing: bool,
     /// Such as "kill n2".
     pub label: String,
     /// The affected nodes; empty for a fault on links.
@@ -30,11 +33,16 @@ pub(super) struct ManualFault {
     pub experiment: u32,
 }
 
-/// Decodes a request that arrived at `at`.
+/// Decodes a request that arrived at `at`. The faults of a test must take effect, as those of a workload.
 ///
 /// # Errors
 /// Validation errors.
-pub(super) fn decode(body: &Json, nodes: &Roster, at: Duration, seed: u64) -> Result<ScheduledFault, String> {
+pub(super) fn decode(
+    body: &Json,
+    nodes: &Roster,
+    (at, seed): (Duration, u64),
+    is_of_test: bool,
+) -> Result<ScheduledFault, String> {
     let mut table = toml::Table::try_from(body).map_err(|_| {
         "expected a fault as in a workload, such as {\"kill\": \"n2\"} or {\"partition\": [[\"n1\"], [\"n2\", \"n3\"]]}".to_owned()
     })?;
@@ -47,7 +55,9 @@ pub(super) fn decode(body: &Json, nodes: &Roster, at: Duration, seed: u64) -> Re
         return Err("the lab runs only the commands of [commands]: {\"run\": {\"name\": \"compact\", \"node\": \"n1\"}}".to_owned());
     }
     // People try faults out, also before they start the load. One that met nothing must not spoil all later verdicts.
-    table.insert("optional".into(), true.into());
+    if !is_of_test {
+        table.insert("optional".into(), true.into());
+    }
     single::decode(table, nodes, at, seed ^ at.as_nanos() as u64)
 }
 
@@ -59,7 +69,7 @@ mod tests {
 
     fn decoded(body: Json) -> Result<ScheduledFault, String> {
         let nodes = ["n1", "n2", "n3"].map(str::to_owned);
-        decode(&body, &Roster::of(&nodes), Duration::from_secs(7), 1)
+        decode(&body, &Roster::of(&nodes), (Duration::from_secs(7), 1), false)
     }
 
     #[test]

@@ -10,8 +10,10 @@
 mod check;
 mod fault;
 mod follow;
+mod for_test;
 mod node;
 mod openapi;
+mod operation;
 mod refusal;
 mod replicas;
 mod request;
@@ -21,8 +23,9 @@ mod session;
 mod state;
 mod tour;
 mod view;
+mod waits;
 
-use std::io;
+use std::io::{self, Write as _};
 use std::sync::Arc;
 use std::sync::atomic::AtomicUsize;
 use std::time::Duration;
@@ -30,6 +33,7 @@ use std::time::Duration;
 use parking_lot::Mutex;
 use serde_json::{Value as Json, json};
 
+pub use for_test::ForTest;
 use refusal::Refusal;
 use session::Session;
 pub(crate) use state::Lab;
@@ -47,11 +51,14 @@ pub const SITE: Site = Site { command: "lab", is_read_only: false };
 
 /// Maximum duration of a session.
 const MAX_DURATION: Duration = Duration::from_secs(7 * 86_400);
+/// How often a test's nodes are asked who leads, unless the workload says it.
+const PROBE: Duration = Duration::from_millis(100);
 /// The rate, in operations per second, if the workload does not limit it.
 const DEFAULT_RATE: f64 = 100.0;
 
 /// Runs sessions until it is interrupted; the page shows `tour`. `each` is called at the end of each. The first session
-/// uses `first`; for later ones the page can choose among `others`, which have the same nodes.
+/// uses `first`; for later ones the page can choose among `others`, which have the same nodes. A test has only one
+/// session, and is told on standard output when that runs.
 ///
 /// # Errors
 /// When the server cannot be started, or the results folder not be created.
@@ -59,10 +66,11 @@ pub fn serve(
     first: Setup,
     others: Vec<Setup>,
     tour: Option<&Tour>,
-    server: Server,
+    (server, mut test): (Server, Option<ForTest>),
     each: &mut dyn FnMut(&Finished),
 ) -> io::Result<()> {
     let runtime = web::runtime("lab")?;
+    let is_for_test = test.is_some();
     let mut setups: Vec<Setup> = std::iter::once(first).chain(others).collect();
     for Setup { workload, .. } in &mut setups {
         workload.faults.clear();
@@ -73,6 +81,9 @@ pub fn serve(
         if workload.traced.disk {
             workload.imply_recovery(CheckMode::Optional);
         }
+        if is_for_test && workload.load_protocol().is_ok_and(|protocol| protocol.has("status")) {
+            workload.client.probe.get_or_insert(PROBE);
+        }
         workload.load.duration = MAX_DURATION;
         if workload.load.rate == 0.0 {
             workload.load.rate = DEFAULT_RATE;
@@ -81,6 +92,7 @@ pub fn serve(
     let lab = Arc::new(Lab {
         view: View::new(&setups[0].workload, tour),
         setups,
+        is_for_test,
         chosen: AtomicUsize::new(0),
         runtime: runtime.handle().clone(),
         session: Mutex::default(),
@@ -94,14 +106,27 @@ pub fn serve(
         lab.view.phase("starting");
         lab.take_order();
         let Setup { workload, options } = lab.setup();
-        let finished = engine::run_controlled(workload, options, Some(&mut |stage| lab.control(stage)));
+        let mut told = Ok(());
+        let mut control = |stage: &Stage<'_>| {
+            let (session, _context) = (lab.control(stage), test.as_ref().map(|_| runtime.enter()));
+            if let Some(test) = test.take() {
+                told = test.open(stage, &session).and_then(|all| writeln!(io::stdout(), "{all}"));
+                if told.is_err() {
+                    stage.stop.send_replace(true);
+                }
+            }
+        };
+        let finished = engine::run_controlled(workload, options, Some(&mut control));
         lab.session.lock().take();
-        let finished = finished?;
+        let finished = told.and(finished)?;
         // Ctrl-C is the way out of the lab, so the page is not told of a failure.
         if !finished.interrupted {
             lab.note_end(&finished);
         }
         each(&finished);
+        if is_for_test {
+            break;
+        }
         while !interrupt.asked() && !lab.is_asked_to_start() {
             std::thread::sleep(POLL);
         }
@@ -113,10 +138,10 @@ pub fn serve(
 
 impl Lab {
     /// Called by the run every few milliseconds.
-    fn control(self: &Arc<Self>, stage: &Stage<'_>) {
+    fn control(self: &Arc<Self>, stage: &Stage<'_>) -> Arc<Session> {
         let known = self.session.lock().clone();
         let session = known.unwrap_or_else(|| {
-            let session = Arc::new(Session::new(stage));
+            let session = Arc::new(Session::new(stage, self.is_for_test));
             *self.session.lock() = Some(Arc::clone(&session));
             follow::follow(self, &session, stage);
             self.view.phase("running");
@@ -140,6 +165,7 @@ impl Lab {
             }
             Some(RunCommand::Start) | None => {}
         }
+        session
     }
 
     fn note_end(&self, finished: &Finished) {
@@ -158,6 +184,7 @@ impl Lab {
 /// Stops the load and waits until all requests are answered, or have timed out.
 fn wait_for_answers(session: &Session, stage: &Stage<'_>) {
     session.set_settling(true);
+    operation::abandon(session);
     while session.in_flight() > 0 && !stage.is_cut_short() {
         std::thread::sleep(POLL);
     }

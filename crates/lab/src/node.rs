@@ -12,7 +12,7 @@ use run::context::RunContext;
 /// How often a condition is checked.
 const POLL: Duration = Duration::from_millis(5);
 /// How long a process may take to end or to stop, beyond the grace period of a stop.
-const END_WITHIN: Duration = Duration::from_secs(15);
+pub(super) const END_WITHIN: Duration = Duration::from_secs(15);
 
 /// Node actions and their past participles.
 pub(super) const ACTIONS: [(&str, &str); 6] = [
@@ -143,7 +143,7 @@ fn answers(shared: &RunContext, node: &str) -> bool {
 }
 
 /// Waits for a condition, without keeping the system alive meanwhile.
-async fn until(
+pub(super) async fn until(
     session: &Session,
     within: Duration,
     what: &str,
@@ -153,7 +153,7 @@ async fn until(
     while !holds(&*session.shared()?) {
         if Instant::now() >= deadline {
             let seconds = within.as_secs();
-            return Err(Refusal::late(format!("{what} within {seconds} s; its console may say why")));
+            return Err(Refusal::late(format!("{what} within {seconds} s; its log may say why")));
         }
         tokio::time::sleep(POLL).await;
     }

@@ -7,6 +7,7 @@ use super::node::ACTIONS;
 /// Method, path, what it does, and an example of the body.
 const ROUTES: &[(&str, &str, &str, Option<&str>)] = &[
     ("get", "/cluster/nodes", "All nodes with their state, role and term.", None),
+    ("get", "/cluster/leader", "The node that leads, once one does.", None),
     (
         "post",
         "/cluster/start",
@@ -25,15 +26,20 @@ const ROUTES: &[(&str, &str, &str, Option<&str>)] = &[
     (
         "post",
         "/faults",
-        "Begins a fault, written as in a workload's [[fault]]. Without `for` it lasts until it is lifted.",
+        "Begins a fault, written as in a workload's [[fault]]. Without `for` it lasts until it is lifted. With ?wait=true, answers when it is in force.",
         Some(r#"{"partition": [["n1"], ["n2", "n3"]], "for": "10s"}"#),
     ),
     ("delete", "/faults", "Lifts all faults.", None),
-    ("delete", "/faults/{id}", "Lifts a fault.", None),
+    (
+        "delete",
+        "/faults/{id}",
+        "Lifts a fault. With ?wait=true, answers when it is over and its nodes are ready.",
+        None,
+    ),
     (
         "post",
         "/load",
-        "Starts or stops the load, or changes its rate.",
+        "Starts or stops the load, or changes its rate. With ?wait=true, a stop is answered when its operations have ended.",
         Some(r#"{"running": true, "rate": 50}"#),
     ),
     (
@@ -41,6 +47,18 @@ const ROUTES: &[(&str, &str, &str, Option<&str>)] = &[
         "/requests",
         "Sends a request to a node. `f`: an operation of the protocol, such as read, write or publish.",
         Some(r#"{"node": "n1", "f": "write", "key": "x", "value": "hello"}"#),
+    ),
+    (
+        "post",
+        "/operations",
+        "Records that the caller is about to send this operation to the node, through a driver of its own. Answers its `id`.",
+        Some(r#"{"node": "n1", "f": "write", "key": "x", "value": 1}"#),
+    ),
+    (
+        "post",
+        "/operations/{id}",
+        "Records how it has ended, in the words of a client program.",
+        Some(r#"{"type": "ok"}"#),
     ),
     (
         "post",

@@ -19,7 +19,7 @@ use serde_json::{Value as Json, json};
 use tokio::sync::broadcast::error::RecvError;
 
 use super::view::Message;
-use super::{Lab, POLL, Refusal, RunCommand, check, node, openapi, request, saved};
+use super::{Lab, POLL, Refusal, RunCommand, check, node, openapi, operation, request, saved, waits};
 use reports::document::html::STYLE;
 use reports::page::DRAWING;
 
@@ -56,6 +56,10 @@ pub(super) fn router(lab: Arc<Lab>) -> Router {
         .route("/events", get(events))
         .route("/state", get(state))
         .route("/cluster/nodes", get(nodes))
+        .route(
+            "/cluster/leader",
+            get(async |State(lab): App| waits::leader(&*lab.session()?).await.map(Body)),
+        )
         .route("/cluster/start", post(start))
         .route(
             "/cluster/stop",
@@ -67,6 +71,8 @@ pub(super) fn router(lab: Arc<Lab>) -> Router {
         .route("/faults/{id}", delete(lift))
         .route("/load", post(load))
         .route("/requests", post(send))
+        .route("/operations", post(invoke))
+        .route("/operations/{id}", post(complete))
         .route("/check", post(check_now))
         .route("/report", get(report))
         .route("/workload", get(workload))
@@ -155,7 +161,16 @@ async fn faults(State(lab): App) -> Answer {
     Ok(Body(lab.session()?.describe_faults().into()))
 }
 
-async fn begin(State(lab): App, body: Bytes) -> Answer {
+#[derive(Deserialize)]
+struct Patience {
+    #[serde(default)]
+    wait: bool,
+}
+
+async fn begin(State(lab): App, Query(Patience { wait }): Query<Patience>, body: Bytes) -> Answer {
+    if wait {
+        return waits::begin(&*lab.session()?, &read(&body)?).await.map(Body);
+    }
     let id = lab.session()?.begin(&read(&body)?)?;
     Ok(Body(json!({"status": "ok", "id": id})))
 }
@@ -164,8 +179,9 @@ async fn heal(State(lab): App) -> Answer {
     Ok(Body(json!({"status": "ok", "lifted": lab.session()?.lift_all(None)})))
 }
 
-async fn lift(State(lab): App, Path(id): Path<u64>) -> Answer {
-    lab.session()?.lift(id)?;
+async fn lift(State(lab): App, Path(id): Path<u64>, Query(Patience { wait }): Query<Patience>) -> Answer {
+    let session = lab.session()?;
+    if wait { waits::lift(&session, id).await } else { session.lift(id) }?;
     Ok(Body(json!({"status": "ok", "lifted": [id]})))
 }
 
@@ -176,7 +192,7 @@ struct LoadBody {
     rate: Option<f64>,
 }
 
-async fn load(State(lab): App, body: Bytes) -> Answer {
+async fn load(State(lab): App, Query(Patience { wait }): Query<Patience>, body: Bytes) -> Answer {
     let session = lab.session()?;
     let LoadBody { running, rate } = read(&body)?;
     let before = session.load();
@@ -188,6 +204,9 @@ async fn load(State(lab): App, body: Bytes) -> Answer {
         };
         lab.view.event(session.shared()?.recorder.elapsed(), "load", &text);
     }
+    if wait && !load.running {
+        waits::end_of_load(&session, lab.workload().client.timeout).await?;
+    }
     Ok(Body(json!(load)))
 }
 
@@ -195,6 +214,14 @@ async fn send(State(lab): App, body: Bytes) -> Answer {
     let answer = request::perform(&*lab.session()?, read(&body)?).await?;
     lab.view.answered(&answer);
     Ok(Body(answer))
+}
+
+async fn invoke(State(lab): App, body: Bytes) -> Answer {
+    operation::begin(&*lab.session()?, read(&body)?).await.map(Body)
+}
+
+async fn complete(State(lab): App, Path(id): Path<u64>, body: Bytes) -> Answer {
+    operation::end(&*lab.session()?, id, &read(&body)?).map(Body)
 }
 
 #[derive(Deserialize)]

@@ -1,5 +1,6 @@
 //! The running system of a session: its faults, its load, the state of its nodes.
 
+use std::collections::{BTreeMap, HashSet};
 use std::net::Ipv4Addr;
 use std::path::PathBuf;
 use std::sync::atomic::{AtomicBool, AtomicU32, AtomicU64, Ordering};
@@ -13,9 +14,9 @@ use serde_json::{Value as Json, json};
 use super::Refusal;
 use super::fault::{self, ManualFault};
 use clients::load::SingleRequest;
-use clients::load::{LoadSpeed, ManualClient, Plan};
+use clients::load::{LoadSpeed, ManualClient, OpenOperation, Plan};
 use histories::history::machine::Harm;
-use histories::history::{Impact, Name};
+use histories::history::{Impact, Name, Value};
 use network::LinkPolicy;
 use reports::progress::RunEvent;
 use run::context::RunContext;
@@ -67,6 +68,11 @@ pub(super) struct Session {
     /// By node: the client for manual requests.
     pub clients: Vec<tokio::sync::Mutex<Option<ManualClient>>>,
     requests: Mutex<Vec<ManualRequest>>,
+    is_for_test: bool,
+    /// The operations that a test has begun and not ended, by their index in the history.
+    pub open: Mutex<BTreeMap<u64, OpenOperation>>,
+    /// What those and the requests have written, with its key.
+    pub written: Mutex<HashSet<(Arc<str>, Value)>>,
 }
 
 /// A request of this session.
@@ -87,7 +93,7 @@ pub(super) struct Load {
 }
 
 impl Session {
-    pub fn new(stage: &Stage<'_>) -> Self {
+    pub fn new(stage: &Stage<'_>, is_for_test: bool) -> Self {
         let nodes = stage.workload.roster.replicas().to_vec();
         Self {
             folder: stage.folder.root().to_owned(),
@@ -108,6 +114,9 @@ impl Session {
             settling: AtomicBool::new(false),
             clients: nodes.iter().map(|_| tokio::sync::Mutex::default()).collect(),
             requests: Mutex::default(),
+            is_for_test,
+            open: Mutex::default(),
+            written: Mutex::default(),
             nodes,
         }
     }
@@ -136,7 +145,7 @@ impl Session {
         })
     }
 
-    fn tell(&self, message: Message) {
+    pub fn tell(&self, message: Message) {
         // Fails once the run has ended.
         let _ = self.nemesis.lock().send(message);
     }
@@ -156,8 +165,8 @@ impl Session {
         }
         let mut roster = self.roster.clone();
         roster.members.spare.clone_from(&shared.situations.changes().outside);
-        let mut scheduled =
-            fault::decode(body, &roster, self.elapsed(), self.seed).map_err(Refusal::invalid)?;
+        let mut scheduled = fault::decode(body, &roster, (self.elapsed(), self.seed), self.is_for_test)
+            .map_err(Refusal::invalid)?;
         shared.admit(&scheduled).map_err(Refusal::conflict)?;
         let loses_files = Harm::of(scheduled.f) == Some(Harm::LosesFiles);
         if loses_files && !shared.plan.nodes.iter().all(|node| node.may_be_reset) {
@@ -177,7 +186,9 @@ impl Session {
             id: scheduled.id,
             f: scheduled.f,
             at: scheduled.at,
+            has_begun: false,
             ended: None,
+            did_nothing: false,
             label: scheduled.label.clone(),
             target: scheduled.target.clone(),
             scheduled: scheduled.clone(),
@@ -227,6 +238,11 @@ impl Session {
         self.faults.lock().clone()
     }
 
+    /// The one with this number.
+    pub fn fault(&self, id: u64) -> Option<ManualFault> {
+        self.faults.lock().get(usize::try_from(id).ok()?).cloned()
+    }
+
     fn in_force(&self) -> Vec<ManualFault> {
         self.faults.lock().iter().filter(|fault| fault.ended.is_none()).cloned().collect()
     }
@@ -243,9 +259,12 @@ impl Session {
         let Some(fault) = faults.iter_mut().find(|fault| fault.id == *id) else { return };
         match event {
             RunEvent::FaultBegan { label, target, .. } => {
-                (fault.label, fault.target) = (label.clone(), target.clone());
+                (fault.label, fault.target, fault.has_begun) = (label.clone(), target.clone(), true);
             }
-            _ => fault.ended = Some(self.elapsed()),
+            _ => {
+                fault.did_nothing = matches!(event, RunEvent::FaultEnded { took_effect: false, .. });
+                fault.ended = Some(self.elapsed());
+            }
         }
         self.changes.fetch_add(1, Ordering::Relaxed);
     }
@@ -273,7 +292,7 @@ impl Session {
                 "a session can have {MAX_REQUESTS} requests beside its load"
             )));
         }
-        request.must_be_new(requests.iter().map(|earlier| &earlier.scheduled.request))?;
+        request.add_new(&mut self.written.lock())?;
         let leads = shared.targets.leaders().leader_id().as_deref() == Some(node);
         let node = if leads { LEADER } else { node }.to_owned();
         let scheduled =

@@ -31,6 +31,7 @@ pub struct Setup {
 pub(crate) struct Lab {
     /// Their workloads have no faults and an endless load.
     pub(super) setups: Vec<Setup>,
+    pub(super) is_for_test: bool,
     /// The index of the one in use.
     pub(super) chosen: AtomicUsize,
     pub(super) runtime: Handle,

@@ -91,6 +91,8 @@ pub(super) fn show_recorded(checkers: &[Checker], rows: &[CheckRow], checked: &m
 
 fn recorded(row: &CheckRow) -> CheckResult {
     let violation = |row: &ViolationRow| Violation {
+        changes: Vec::new(),
+        site: row.site.clone(),
         premises: Vec::new(),
         kind: interned(&row.kind),
         key: row.key.clone(),

@@ -25,7 +25,7 @@ pub struct RunArgs {
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u32).range(1..=1_000_000))]
     repeat: Option<u32>,
     /// Repeat with new seeds until a fault that hits 1 operation in 100 would have been seen with this probability, or a run is not
-    /// valid; at most --repeat times [default: 100]
+    /// valid; at most --repeat times, or else 100
     #[arg(long, value_name = "PERCENT", value_parser = probability)]
     pub confidence: Option<f64>,
     /// The number of files to run in parallel [default: 2 for each CPU]
@@ -42,13 +42,16 @@ pub struct RunArgs {
     /// No progress, no tables: only the exit code, and errors
     #[arg(long, short)]
     pub quiet: bool,
-    /// Show everything that was found, not only what fits on a screen; of several workloads, the progress and report of each
+    /// Show everything that was found, not only the main findings; of several workloads, the progress and report of each
     #[arg(long, short, conflicts_with = "quiet")]
     pub verbose: bool,
     #[command(flatten)]
     pub isolation: IsolationArgs,
     #[command(flatten)]
     pub time: SimulateArgs,
+    /// For a test suite: the run is interrupted when standard input ends
+    #[arg(long)]
+    pub for_test: bool,
     /// For the trials of a search: their date in simulated time.
     #[arg(long, hide = true)]
     pub trial: Option<u64>,

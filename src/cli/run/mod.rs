@@ -10,13 +10,14 @@ pub(super) use args::DEFAULT_RESULTS;
 pub use args::RunArgs;
 pub(super) use output::{command, print, print_error, print_exactly, prints_to_log, typed};
 
-use super::exit::Exit;
+use super::exit::{Exit, broken};
 use super::isolation::interrupt;
 use super::names::{self, Notes};
 use super::overrides::show_errors;
 use super::{EXIT_INTERRUPTED, EXIT_USAGE, EXIT_VALID};
 use checks::Capability;
 use reports::overview::WorkloadRow;
+use run::interrupt::Interrupt;
 use runner::{self, own_network};
 use workload::{Cells, Workload};
 
@@ -77,18 +78,25 @@ pub fn main(args: &RunArgs) -> Exit {
             files.sort_by_key(|(file, _)| workloads[*file].list.first().map(|(_, it)| it.load.duration));
         }
         let interrupt = interrupt()?;
+        follow_input(args, &interrupt)?;
         return Ok(side_by_side::run(args, files, if is_ordered { 1 } else { jobs }, &|| interrupt.asked()));
     };
     let options = match args.time.simulate {
         true => args.isolation.for_simulation()?,
         false => args.isolation.enter(all().all(Workload::has_networks))?,
     };
+    follow_input(args, &options.interrupt)?;
     let code = series::run(args, cells, &options, row);
     if args.part.is_some() {
         side_by_side::hand_over(row);
     }
     // An interrupt between two runs leaves only valid ones behind, which say nothing about the rest.
     Ok(if code == EXIT_VALID && !row.is_complete() { EXIT_INTERRUPTED } else { code })
+}
+
+/// A part has the flags of its parent, but not its input.
+fn follow_input(args: &RunArgs, interrupt: &Interrupt) -> Result<(), (u8, String)> {
+    if args.for_test && args.part.is_none() { interrupt.follow_input().map_err(broken) } else { Ok(()) }
 }
 
 /// The row of a workload before its first run.

@@ -97,6 +97,8 @@ fn results(history: &History, measured: &[&str], proof: &[usize]) -> Results {
     if !proof.is_empty() {
         let found = Violation {
             premises: Vec::new(),
+            changes: Vec::new(),
+            site: None,
             kind: "stale-read",
             key: Some("k3".into()),
             nodes: vec!["B".into()],

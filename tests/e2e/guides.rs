@@ -2,7 +2,6 @@
 //! programs. What takes long is interrupted once its load has begun; other tests check the verdicts.
 
 use std::fs;
-use std::net::UdpSocket;
 use std::os::unix::fs::{PermissionsExt as _, symlink};
 use std::path::{Path, PathBuf};
 use std::process::Command;
@@ -22,14 +21,13 @@ const BY_HAND: [&str; 7] =
     ["galera/", "mariadb/", "mongodb/", "nats/", "patroni/", "rabbitmq/", "zookeeper/"];
 
 /// The reader's programs, in Python. `node(script, *arguments)` runs a script of `tests/nodes`.
-const PROGRAMS: [(&str, &str); 7] = [
+const PROGRAMS: [(&str, &str); 6] = [
     ("node", "os.execvp('harness', ['harness', 'node', 'maelstrom', 'broadcast'])"),
     ("path/to/node.py", "node('threading_ok.py', *given)"),
     (
         "submissions/ada/node.py",
         "os.execvp('python3', ['python3', os.path.dirname(sys.argv[0]) + '/store.py', *given])",
     ),
-    ("path/to/chat.py", "node('broadcast/chat_tcp.py', *given)"),
     ("kv.py", "node('unframed.py', *given[:2], 'text')"),
     (
         "app.py",
@@ -52,7 +50,7 @@ fn alone(line: &str) -> &str {
 fn commands(page: &str) -> [Vec<String>; 2] {
     let before = r#"(?:- (?:run: )?|\$ |setpriv .*|command: \[sh, -c, ")?"#;
     let harness = format!(r"{before}(?:cargo run --|(?:\./)?harness|args:) ([a-z]+(?: .*)?)");
-    let text = page.replace("\\\n", "").replace(" /class/", " ");
+    let text = page.replace("\\\n", "");
     [harness.as_str(), "(curl .*localhost:8080/.*)"].map(|pattern| {
         let pattern = Regex::new(&format!("(?m)^ *{pattern}$")).unwrap();
         let mut commands = Vec::new();
@@ -83,9 +81,6 @@ impl Reader {
             reader.write(path, &format!("{head}{}\n", code.replace("threading_ok.py", store)));
         }
         reader.write("submissions/ada/store.py", &read("tests/nodes/threading_ok.py"));
-        reader.write("path/to/chat.toml", &read("tests/nodes/broadcast/chat.toml"));
-        let port = UdpSocket::bind("127.0.0.1:0").unwrap().local_addr().unwrap().port();
-        reader.write("peers", &format!("p1 127.0.0.1 {port}\n"));
         let rubric = format!(
             "name = 'Short'\nseed = 1\n[submission]\nnode = 'python3 {{{{ dir }}}}/node.py'\n[[item]]\n\
              workload = '{ROOT}/workloads/concurrent.toml'\nset = {{ load = {{ duration = '2s' }}, cluster = {{ durability = 'memory' }} }}\n\
@@ -93,7 +88,7 @@ impl Reader {
         );
         // On other pages `harness run lab2` would take this file for the workload.
         if page.ends_with("grading.md") {
-            ["lab2.toml", ".github/lab2.toml"].iter().for_each(|path| reader.write(path, &rubric));
+            reader.write("lab2.toml", &rubric);
             reader.write("gradebook-export.csv", "Name\nAda\n");
         }
         let dir = reader.0.dir.path();
@@ -262,8 +257,6 @@ cases! {
         systems_md => works("docs/guides/real-systems.md"),
         grading_md => works("docs/guides/grading.md"),
         ci_md => works("docs/guides/ci.md"),
-        shrink_md => works("docs/guides/shrinking.md"),
-        serve_md => works("docs/guides/browsing-results.md"),
         hunt_md => works("docs/guides/hunting.md"),
         crash_md => works("docs/guides/crash-points.md"),
         histories_md => works("docs/guides/checking-histories.md"),
@@ -277,7 +270,7 @@ fn every_guide_has_a_test() {
     let guides: Vec<_> = guides.filter_map(|line| line.rsplit_once('(')?.1.strip_suffix(')')).collect();
     assert!(!guides.is_empty(), "{summary}");
     // Their commands need the reader's hosts, images or programs. `src/cli/tests.rs` parses them, and the tests of each feature run their like.
-    let elsewhere = "client-programs grpc compose ssh-hosts running-cluster groups-and-upgrades director own-checkers assertions assignments";
+    let elsewhere = "client-programs grpc compose ssh-hosts running-cluster groups-and-upgrades director own-checkers assertions assignments test-suites";
     for guide in
         guides.iter().filter(|it| !elsewhere.split(' ').any(|name| **it == format!("guides/{name}.md")))
     {

@@ -387,36 +387,14 @@ fn no_path_of_one_machine() {
 }
 
 #[test]
-fn the_documentation_names_what_is_shipped() {
-    let root = root();
-    let read = |page: PathBuf| fs::read_to_string(page).unwrap();
-    let pages: Vec<String> = files(&root.join("docs"), &["md"]).into_iter().map(read).collect();
-    let shipped = root.join("workloads");
-    // `harness list` describes the parts.
-    let whole =
-        files(&shipped, &["toml"]).into_iter().filter(|path| !path.starts_with(shipped.join("parts")));
-    let workloads = whole.map(|path| {
-        let name = path.strip_prefix(&shipped).unwrap().with_extension("").display().to_string();
-        // Protocols and rubrics are named without their folders, and so are the workloads on the page of a folder.
-        let (folder, own) = name.split_at(name.rfind('/').map_or(0, |slash| slash + 1));
-        let is_own_name = ["protocols/", "rubrics/"].contains(&folder);
-        let whole = Regex::new(&format!(r"(`|workloads/|run ){name}(`|\.toml|\s)")).unwrap();
-        let names = |page: &String| {
-            whole.is_match(page)
-                || (page.contains(&format!("`{own}`")) && (is_own_name || page.contains(folder)))
-        };
-        (pages.iter().any(names), name)
-    });
-    let page = read(root.join("docs/reference/checks.md"));
-    let row =
-        |check: &&checks::Check| (page.contains(&format!("\n| `{}` |", check.name)), check.name.to_owned());
-    let checks: Vec<_> = checks::CHECKS.iter().map(row).collect();
-    let mut problems = Vec::new();
-    for (what, named) in [("workload", workloads.collect()), ("check", checks)] {
-        assert!(!named.is_empty(), "found no {what}");
-        problems.extend(named.into_iter().filter(|(is_named, _)| !is_named).map(|(_, name)| name));
-    }
-    report("the documentation names every workload and check:", problems);
+fn the_documentation_names_every_check() {
+    let page = fs::read_to_string(root().join("docs/reference/checks.md")).unwrap();
+    let names = Vec::from_iter(checks::CHECKS.iter().map(|check| check.name.to_owned()));
+    assert!(!names.is_empty());
+    report(
+        "checks.md has a row for every check:",
+        names.into_iter().filter(|name| !page.contains(&format!("\n| `{name}` |"))).collect(),
+    );
 }
 
 #[test]

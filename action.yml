@@ -8,7 +8,7 @@ inputs:
     default: ""
   version:
     description: >-
-      The tag of the release to download, such as v0.3.0. By default it is the tag that this action is used at;
+      The tag of the release to download, such as v0.4.0. By default it is the tag that this action is used at;
       at a branch or commit, harness is built with Cargo.
     default: ""
   namespaces:

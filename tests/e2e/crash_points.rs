@@ -54,9 +54,13 @@ fn lab(before: &str, adds: &str) -> Lab {
     lab
 }
 
-fn crash(lab: &Lab, more: &[&str]) -> Ended {
+fn search(lab: &Lab, flags: &[&str], more: &[&str]) -> Ended {
     let file = lab.file().display().to_string();
-    command(lab, &[&["crash", &file, "--json", "--for=10m", "--out=found", "--jobs=2"], more].concat())
+    command(lab, &[&["crash", &file, "--json", "--for=10m", "--out=found"], flags, more].concat())
+}
+
+fn crash(lab: &Lab, more: &[&str]) -> Ended {
+    search(lab, &["--jobs=2"], more)
 }
 
 /// Ends a search by `signal` as soon as the lines of its journal are `enough`.
@@ -71,8 +75,9 @@ fn interrupted(lab: &Lab, more: &[&str], signal: Signal, enough: impl Fn(&[Json]
     ended
 }
 
+/// One mistake can show in several states, and two jobs would race for the first.
 fn first_finding(lab: &Lab, more: &[&str]) -> Json {
-    crash(lab, &[more, &["--fail-fast"]].concat()).expect_code(1).json()["findings"][0].clone()
+    search(lab, &["--jobs=1", "--fail-fast"], more).expect_code(1).json()["findings"][0].clone()
 }
 
 /// The output of the script that repeats a finding.
@@ -114,7 +119,8 @@ cases!(a_wrong_node {
         ["lost", "under the load, and another during the recovery", "ext4"],
     ),
     that_loses_the_first_write_after_a_crash => finds(
-        "[ -e new ] && skips=1",
+        // Second loads get their turn by the clock, and would show it too. They follow no state with an empty file.
+        "[ -e new ] && [ ! -s new ] && skips=1",
         &format!(r#"if [ "$skips" ]; then echo "$value," >> $key; else {REPLACES}; fi"#),
         &[],
         ["lost", "under the load, and another after the next write", "ext4"],

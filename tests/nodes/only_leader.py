@@ -38,7 +38,9 @@ class Handler(BaseHTTPRequestHandler):
 
     def do_GET(self):
         key = parse_qs(urlsplit(self.path).query).get("key")
-        if args.id != "A" or not key:
+        if not key:
+            return self.answer(404, {"error": "no such path"})
+        if args.id != "A":
             return self.answer(503, {"error": "not the leader"})
         values = written.get(key[0], [None])
         lost = args.forgets and len(values) > 1 and time.monotonic() - last > 1
